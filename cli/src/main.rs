@@ -24,7 +24,7 @@ enum Command {
     /// Run scenarios and check their expectations.
     ///
     /// Exits with 1 if an expectation does not hold.
-    Run(run::Run),
+    Run(run::RunArgs),
     /// Search the keyword reference of the scenario language.
     ///
     /// Exits with 1 if nothing matches.
@@ -33,19 +33,19 @@ enum Command {
         terms: Vec<String>,
     },
     /// Encode a scenario as a playground link, or decode a link.
-    Link(link::Link),
+    Link(link::LinkArgs),
     /// Compare placement strategies by balance, data movement, fan-out, memory and lookup time.
-    Place(compare::Place),
+    Place(compare::PlaceArgs),
     /// Recommend a shard key for a CSV table.
-    Key(shard_key::Key),
+    Key(shard_key::KeyArgs),
     /// Plan the shard moves that balance a set of groups.
-    Rebalance(rebalance::Rebalance),
+    Rebalance(rebalance::RebalanceArgs),
     /// Run every interleaving of a scenario's transactions and count anomalies and aborts.
-    Interleavings(interleavings::Orders),
+    Interleavings(interleavings::InterleavingsArgs),
     /// Run a scenario with many seeds, on all cores.
     ///
     /// Exits with 1 unless every expectation holds for every seed.
-    Sweep(sweep::Sweep),
+    Sweep(sweep::SweepArgs),
     /// Merge the results of several sweeps, counting each seed once.
     ///
     /// Exits with 1 if a seed failed or is missing.
@@ -60,49 +60,49 @@ enum Command {
     /// Check recorded histories for linearizability or transaction isolation.
     ///
     /// Exits with 1 if a verdict is unknown or not the expected one.
-    Check(check::Check),
+    Check(check::CheckArgs),
     /// Replay Hermitage or PostgreSQL isolation tests and compare with the published results.
     ///
     /// Compares blocking, errors and rows. Permutations with unsupported SQL are skipped and
     /// counted. Exits with 1 if there is an unexplained difference.
-    Isolation(isolation::Isolation),
+    Isolation(isolation::IsolationArgs),
     /// Run SQL on sharded tables and show results, plans and network traffic.
     ///
     /// Exits with 1 if a statement fails.
-    Sql(sql::Sql),
+    Sql(sql::SqlArgs),
     /// Run sqllogictest files on any number of shards.
     ///
     /// Exits with 1 if a record fails.
-    Slt(sql::Slt),
+    Slt(sql::SltArgs),
     /// Run the 22 TPC-H queries and report data movement and time.
     ///
     /// If Python's `duckdb` module is installed, compares with DuckDB and exits with 1 if a result
     /// differs.
-    Tpch(tpch::Tpch),
+    Tpch(tpch::TpchArgs),
     /// Run TPC-C, SmallBank or YCSB and report the cost of each transaction type.
     ///
     /// Exits with 2 if the tables are inconsistent afterwards.
-    Workload(workload::Workload),
+    Workload(workload::WorkloadArgs),
     /// Run etcd's data-driven Raft tests of quorums and membership changes.
     ///
     /// Exits with 1 if an entry fails.
-    Tables(raft_tables::Tables),
+    Tables(raft_tables::TablesArgs),
     /// Check hash functions, placement and ID formats against test vectors.
     ///
     /// Exits with 1 if a vector does not match.
-    Vectors(vectors::Vectors),
+    Vectors(vectors::VectorsArgs),
     /// Act as a Maelstrom node for the lin-kv, txn-list-append and txn-rw-register workloads.
-    Node(node::Node),
+    Node(node::NodeArgs),
     /// Run Maelstrom nodes over a faulty network and check the client history.
     ///
     /// Exits with 1 if the history is invalid or undecided, and with 2 if a node fails.
-    Route(router::Route),
+    Route(router::RouteArgs),
 }
 
 /// Returns whether all checks of the command passed.
 fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
     Ok(match command {
-        Command::Words { terms } => keywords::words(&terms),
+        Command::Words { terms } => keywords::print_keywords(&terms),
         Command::Merge { files, json } => sweep::merge::merge(&files, json)?,
         Command::Run(args) => run::run(&args)?,
         Command::Link(args) => link::link(&args)?,

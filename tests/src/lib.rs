@@ -3,15 +3,15 @@
 pub mod bench;
 pub mod check;
 pub mod e2e;
-pub mod look;
-pub mod noise;
-pub mod place;
+pub mod fuzz;
+pub mod oracle_client;
+pub mod paths;
 pub mod postgres;
 pub mod previews;
 pub mod scenario;
-pub mod site;
+pub mod screenshots;
 pub mod sqlite;
-pub mod vector;
+pub mod static_server;
 pub mod webdriver;
 
 /// Simulations make millions of small allocations, so the allocator strongly affects run time.

@@ -6,12 +6,12 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
-use crate::place;
+use crate::paths;
 
 /// A server in a temporary directory, stopped on drop.
 #[derive(Debug)]
 pub struct Server {
-    folder: PathBuf,
+    dir: PathBuf,
     process: Child,
 }
 
@@ -19,9 +19,9 @@ pub struct Server {
 fn command(name: &str) -> Command {
     let folders =
         ["/usr/lib/postgresql/15/bin", "/usr/lib/postgresql/16/bin", "/usr/lib/postgresql/17/bin"];
-    let found = folders.iter().map(|folder| Path::new(folder).join(name)).find(|it| it.is_file());
+    let found = folders.iter().map(|dir| Path::new(dir).join(name)).find(|it| it.is_file());
     let program = found.unwrap_or_else(|| PathBuf::from(name));
-    if !place::is_superuser() {
+    if !paths::is_superuser() {
         return Command::new(program);
     }
     let mut command = Command::new("setpriv");
@@ -32,12 +32,12 @@ fn command(name: &str) -> Command {
 impl Server {
     /// Starts an empty server. `name` must be unique within the process.
     pub fn start(name: &str) -> Result<Self, String> {
-        let folder = std::env::temp_dir().join(format!("shardlab-{name}-{}", std::process::id()));
-        let _ = std::fs::remove_dir_all(&folder);
-        std::fs::create_dir_all(&folder).map_err(|error| error.to_string())?;
+        let dir = std::env::temp_dir().join(format!("shardlab-{name}-{}", std::process::id()));
+        let _ = std::fs::remove_dir_all(&dir);
+        std::fs::create_dir_all(&dir).map_err(|error| error.to_string())?;
         // The server refuses to run as root, so the folder must be another user's then.
-        let _ = Command::new("chown").arg("postgres").arg(&folder).stderr(Stdio::null()).status();
-        let data = folder.join("data");
+        let _ = Command::new("chown").arg("postgres").arg(&dir).stderr(Stdio::null()).status();
+        let data = dir.join("data");
         let mut initdb = command("initdb");
         initdb.args(["-A", "trust", "-U", "postgres", "--no-sync", "-D"]).arg(&data);
         initdb.stdout(Stdio::null()).stderr(Stdio::null());
@@ -46,7 +46,7 @@ impl Server {
             other => return Err(format!("initdb: {other:?}")),
         }
         let mut server = command("postgres");
-        server.arg("-D").arg(&data).args(["-h", "", "-k"]).arg(&folder);
+        server.arg("-D").arg(&data).args(["-h", "", "-k"]).arg(&dir);
         for setting in [
             "fsync=off",
             "max_connections=20",
@@ -58,11 +58,11 @@ impl Server {
             server.args(["-c", setting]);
         }
         let process = server.stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let server = Self { folder, process: process.map_err(|error| error.to_string())? };
+        let server = Self { dir, process: process.map_err(|error| error.to_string())? };
         for _ in 0..200 {
             std::thread::sleep(Duration::from_millis(50));
             let mut ready = Command::new("pg_isready");
-            ready.args(["-q", "-h"]).arg(&server.folder);
+            ready.args(["-q", "-h"]).arg(&server.dir);
             if ready.status().is_ok_and(|status| status.success()) {
                 return Ok(server);
             }
@@ -72,8 +72,8 @@ impl Server {
 
     /// The socket directory, for `PGHOST`.
     #[must_use]
-    pub fn folder(&self) -> &Path {
-        &self.folder
+    pub fn dir(&self) -> &Path {
+        &self.dir
     }
 }
 
@@ -82,7 +82,7 @@ impl Drop for Server {
         // SIGQUIT is an immediate shutdown that includes the backends.
         let _ = Command::new("kill").args(["-QUIT", &self.process.id().to_string()]).status();
         let _ = self.process.wait();
-        let _ = std::fs::remove_dir_all(&self.folder);
+        let _ = std::fs::remove_dir_all(&self.dir);
     }
 }
 
@@ -104,7 +104,7 @@ impl Client {
     pub fn open(server: &Server) -> Self {
         let mut shell = Command::new("sh");
         let psql = "exec psql -X -q -A -t -v VERBOSITY=terse -U postgres -d postgres 2>&1";
-        shell.args(["-c", psql]).env("PGHOST", server.folder());
+        shell.args(["-c", psql]).env("PGHOST", server.dir());
         shell.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = shell.spawn().expect("psql starts");
         let input = process.stdin.take().expect("its input");
@@ -118,7 +118,7 @@ impl Client {
             }
         });
         let mut client = Self { process, input, output, pid: String::new() };
-        client.pid = client.ask("select pg_backend_pid();").concat();
+        client.pid = client.query("select pg_backend_pid();").concat();
         client
     }
 
@@ -132,7 +132,7 @@ impl Client {
     ///
     /// # Panics
     /// If `psql` has ended.
-    pub fn say(&mut self, text: &str) {
+    pub fn send(&mut self, text: &str) {
         writeln!(self.input, "{text}\n\\echo ~").expect("psql listens");
     }
 
@@ -141,13 +141,13 @@ impl Client {
     /// # Panics
     /// If `psql` has exited.
     #[must_use]
-    pub fn hear(&self, told: &mut Vec<String>, patience: Duration) -> bool {
+    pub fn read_response(&self, lines: &mut Vec<String>, timeout: Duration) -> bool {
         loop {
-            match self.output.recv_timeout(patience) {
+            match self.output.recv_timeout(timeout) {
                 Ok(line) if line == "~" => return true,
-                Ok(line) => told.push(line),
+                Ok(line) => lines.push(line),
                 Err(RecvTimeoutError::Timeout) => return false,
-                Err(RecvTimeoutError::Disconnected) => panic!("psql has ended: {told:?}"),
+                Err(RecvTimeoutError::Disconnected) => panic!("psql has ended: {lines:?}"),
             }
         }
     }
@@ -156,24 +156,24 @@ impl Client {
     ///
     /// # Panics
     /// If it blocks for 20 seconds.
-    pub fn ask(&mut self, text: &str) -> Vec<String> {
-        let mut told = Vec::new();
-        self.say(text);
-        assert!(self.hear(&mut told, Duration::from_secs(20)), "{text}: {told:?}");
-        told
+    pub fn query(&mut self, text: &str) -> Vec<String> {
+        let mut lines = Vec::new();
+        self.send(text);
+        assert!(self.read_response(&mut lines, Duration::from_secs(20)), "{text}: {lines:?}");
+        lines
     }
 
     /// Waits until the statement completes (true) or blocks on another client (false).
     #[must_use]
-    pub fn settles(&self, control: &mut Self, told: &mut Vec<String>) -> bool {
+    pub fn finishes_unblocked(&self, control: &mut Self, lines: &mut Vec<String>) -> bool {
         loop {
-            if self.hear(told, Duration::from_millis(3)) {
+            if self.read_response(lines, Duration::from_millis(3)) {
                 return true;
             }
             let blocked = format!("select cardinality(pg_blocking_pids({}));", self.pid);
-            if control.ask(&blocked).concat() != "0" {
+            if control.query(&blocked).concat() != "0" {
                 // The lock may have been released since the check.
-                return self.hear(told, Duration::from_millis(1));
+                return self.read_response(lines, Duration::from_millis(1));
             }
         }
     }
@@ -188,11 +188,11 @@ impl Drop for Client {
 
 /// Reduces output to sorted `key=value` rows or a short error name.
 #[must_use]
-pub fn heard(told: &[String]) -> String {
-    let error = told.iter().find(|line| line.starts_with("ERROR"));
+pub fn normalize_response(lines: &[String]) -> String {
+    let error = lines.iter().find(|line| line.starts_with("ERROR"));
     let Some(error) = error else {
         let mut rows: Vec<&str> =
-            told.iter().map(String::as_str).filter(|it| it.contains('=')).collect();
+            lines.iter().map(String::as_str).filter(|it| it.contains('=')).collect();
         rows.sort_unstable();
         return rows.join(",");
     };

@@ -27,11 +27,11 @@ for line in sys.stdin:
 #[derive(Debug)]
 pub struct Oracle {
     process: Child,
-    asks: ChildStdin,
-    says: BufReader<ChildStdout>,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
 }
 
-pub type Said = Result<Vec<String>, String>;
+pub type QueryResult = Result<Vec<String>, String>;
 
 impl Oracle {
     /// Opens an empty database. Returns `None` without Python or SQLite 3.39.
@@ -44,19 +44,22 @@ impl Oracle {
             .stdout(Stdio::piped())
             .stderr(Stdio::null());
         let mut process = command.spawn().ok()?;
-        let asks = process.stdin.take()?;
-        let says = BufReader::new(process.stdout.take()?);
-        let mut oracle = Self { process, asks, says };
+        let stdin = process.stdin.take()?;
+        let stdout = BufReader::new(process.stdout.take()?);
+        let mut oracle = Self { process, stdin, stdout };
         // RIGHT and FULL JOIN came with 3.39.
-        let version = oracle
-            .ask("SELECT 1 FROM (SELECT 1 AS a) AS x FULL JOIN (SELECT 1 AS a) AS y ON x.a = y.a");
+        let version = oracle.query(
+            "SELECT 1 FROM (SELECT 1 AS a) AS x FULL JOIN (SELECT 1 AS a) AS y ON x.a = y.a",
+        );
         version.is_ok().then_some(oracle)
     }
 
-    pub fn ask(&mut self, sql: &str) -> Said {
+    pub fn query(&mut self, sql: &str) -> QueryResult {
         let mut line = String::new();
-        let asked = writeln!(self.asks, "{}", sql.replace('\n', " "));
-        asked.and_then(|()| self.says.read_line(&mut line)).map_err(|error| error.to_string())?;
+        let written = writeln!(self.stdin, "{}", sql.replace('\n', " "));
+        written
+            .and_then(|()| self.stdout.read_line(&mut line))
+            .map_err(|error| error.to_string())?;
         let line = line.trim_end_matches('\n');
         match line.strip_prefix('=') {
             Some(rows) => Ok(rows.split('\u{1e}').skip(1).map(str::to_owned).collect()),
@@ -74,19 +77,19 @@ impl Drop for Oracle {
 
 /// Formats rows the way the oracle does.
 #[must_use]
-pub fn said(rows: &[Row]) -> Vec<String> {
-    let said = |value: &Value| match value {
+pub fn format_rows(rows: &[Row]) -> Vec<String> {
+    let format_value = |value: &Value| match value {
         Value::Null => "N".to_owned(),
         Value::Boolean(truth) => format!("{}.000000", i64::from(*truth)),
         // UNION may keep either 9 or 9.0, so both format alike.
         Value::Integer(number) => format!("{number}.000000"),
         // Likewise of 0.0 and -0.0.
         Value::Real(number) => format!("{:.6}", number + 0.0),
-        Value::Numeric(number) => format!("{:.6}", number.real()),
+        Value::Numeric(number) => format!("{:.6}", number.to_f64()),
         Value::Text(text) => format!("T{text}"),
         Value::Bytes(bytes) => format!("B{bytes:?}"),
         // SQLite has no times.
-        time => format!("T{}", time.shown(shardlab::sql::Dialect::Sqlite)),
+        time => format!("T{}", time.to_text(shardlab::sql::Dialect::Sqlite)),
     };
-    rows.iter().map(|row| row.iter().map(said).collect::<Vec<_>>().join("\u{1f}")).collect()
+    rows.iter().map(|row| row.iter().map(format_value).collect::<Vec<_>>().join("\u{1f}")).collect()
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use harness::place;
+use harness::paths;
 
 /// The ID prefix and number of cases in each category.
-const CHAPTERS: [(&str, u32); 11] = [
+const CATEGORIES: [(&str, u32); 11] = [
     ("EL", 8),
     ("PV", 4),
     ("CQ", 3),
@@ -20,11 +20,11 @@ const CHAPTERS: [(&str, u32); 11] = [
 ];
 
 /// Prefix of a row that gives a reason instead of test names.
-const NOT: &str = "does not apply: ";
+const NOT_APPLICABLE: &str = "does not apply: ";
 
 /// Each case ID with its test names or exemption.
 fn rows() -> Vec<(String, String)> {
-    let table = place::read(&place::root().join("tests/golden/table/raft.txt")).expect("the table");
+    let table = paths::read(&paths::root().join("tests/golden/table/raft.txt")).expect("the table");
     let row = |line: &str| {
         let (id, rest) = line.split_once(' ').expect("an id and more");
         (id.to_owned(), rest.trim().to_owned())
@@ -32,14 +32,14 @@ fn rows() -> Vec<(String, String)> {
     table.lines().skip(1).map(row).collect()
 }
 
-fn tests() -> BTreeSet<String> {
+fn test_names() -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    for folder in ["core", "tests/tests"] {
-        for file in place::files(&place::root().join(folder)) {
+    for directory in ["core", "tests/tests"] {
+        for file in paths::files(&paths::root().join(directory)) {
             if file.extension().is_none_or(|kind| kind != "rs") {
                 continue;
             }
-            let source = place::read(&file).expect("a source");
+            let source = paths::read(&file).expect("a source");
             let mut lines = source.lines().map(str::trim);
             while let Some(line) = lines.next() {
                 if line == "#[test]" {
@@ -55,14 +55,14 @@ fn tests() -> BTreeSet<String> {
 }
 
 #[test]
-fn every_id_names_tests_that_exist_or_why_it_does_not_apply() {
-    let tests = tests();
+fn every_case_names_existing_tests_or_an_exemption() {
+    let tests = test_names();
     assert!(tests.len() > 200, "{}", tests.len());
-    for (id, said) in rows() {
-        match said.strip_prefix(NOT) {
+    for (id, coverage) in rows() {
+        match coverage.strip_prefix(NOT_APPLICABLE) {
             Some(reason) => assert!(reason.len() > 20, "{id}: {reason}"),
             None => {
-                for name in said.split_whitespace() {
+                for name in coverage.split_whitespace() {
                     assert!(tests.contains(name), "{id}: there is no test {name}");
                 }
             }
@@ -71,17 +71,17 @@ fn every_id_names_tests_that_exist_or_why_it_does_not_apply() {
 }
 
 #[test]
-fn no_id_is_missing_and_none_stands_twice() {
+fn every_case_is_listed_once() {
     let rows = rows();
     let known: Vec<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
     let unique: BTreeSet<&str> = known.iter().copied().collect();
     assert_eq!(unique.len(), known.len(), "one stands twice");
-    for (chapter, count) in CHAPTERS {
+    for (category, count) in CATEGORIES {
         for number in 1..=count {
-            let id = format!("{chapter}{number}");
+            let id = format!("{category}{number}");
             assert!(unique.contains(id.as_str()), "{id} is missing");
         }
     }
-    let not = rows.iter().filter(|(_, said)| said.starts_with(NOT)).count();
-    assert!(not <= 2, "{not} do not apply");
+    let exempt = rows.iter().filter(|(_, coverage)| coverage.starts_with(NOT_APPLICABLE)).count();
+    assert!(exempt <= 2, "{exempt} do not apply");
 }

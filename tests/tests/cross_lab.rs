@@ -1,7 +1,7 @@
 //! Behaviour that involves more than one lab.
 
 use shardlab::LABS;
-use shardlab::labs::quorum::fact::{copies, hints, notable, trees};
+use shardlab::labs::quorum::fact::{hints, key_replicas, merkle_diffs, most_divergent_key};
 use shardlab::scenario::parse;
 use shardlab::session::Session;
 use shardlab_testkit::{assert_holds, open, run_headless};
@@ -13,7 +13,7 @@ fn commands_of_another_lab_are_rejected() {
         ("at 1s transfer leader to n2", "Only the nodes of a \"raft\" cluster"),
     ] {
         let mut session = Session::open(LABS, &format!("ring 3 nodes\n{command}"));
-        session.run_through();
+        session.run_to_end();
         let first = &session.diagnostics()[0];
         assert!(first.line == 2 && first.message.starts_with(message), "{first:?}");
     }
@@ -31,8 +31,8 @@ fn a_transaction_step_on_a_ring_is_marked() {
 #[test]
 fn quorum_views_of_a_ring_are_empty() {
     let ring = open(LABS, "ring 3 nodes\n");
-    assert_eq!((trees(ring.site(0)), copies(ring.site(0), "x")), (None, None));
-    assert_eq!((notable(ring.site(0)), hints(ring.site(0)).len()), (None, 0));
+    assert_eq!((merkle_diffs(ring.site(0)), key_replicas(ring.site(0), "x")), (None, None));
+    assert_eq!((most_divergent_key(ring.site(0)), hints(ring.site(0)).len()), (None, 0));
 }
 
 /// The leader compacts several times during one snapshot transfer. The wiped replica must catch up

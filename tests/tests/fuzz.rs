@@ -3,10 +3,10 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use harness::noise::Noise;
-use harness::place;
+use harness::fuzz::TextFuzzer;
+use harness::paths;
 use shardlab::LABS;
-use shardlab::scenario::{self, link_of, text_of};
+use shardlab::scenario::{self, decode_link, encode_link};
 use shardlab_testkit::scale;
 
 /// Total number of inputs, divided among the tests.
@@ -14,22 +14,22 @@ fn inputs() -> u64 {
     scale::count(10_000, 1_000_000)
 }
 
-fn examples() -> Vec<String> {
-    let files = place::files(&place::root().join("static/scenarios"));
-    files.iter().filter_map(|file| place::read(file).ok()).collect()
+fn seed_corpus() -> Vec<String> {
+    let files = paths::files(&paths::root().join("static/scenarios"));
+    files.iter().filter_map(|file| paths::read(file).ok()).collect()
 }
 
 /// Divides `count` attempts among all cores, each with its own random stream.
-fn everywhere(count: u64, attempt: impl Fn(&mut Noise<'_>) + Sync) {
-    let examples = examples();
+fn fuzz_in_parallel(count: u64, attempt: impl Fn(&mut TextFuzzer<'_>) + Sync) {
+    let examples = seed_corpus();
     let cores = thread::available_parallelism().map_or(1, |cores| cores.get() as u64);
     thread::scope(|scope| {
         for core in 0..cores {
             let (examples, attempt) = (&examples, &attempt);
             scope.spawn(move || {
-                let mut noise = Noise::new(examples, 7 + core);
+                let mut fuzzer = TextFuzzer::new(examples, 7 + core);
                 for _ in 0..count / cores {
-                    attempt(&mut noise);
+                    attempt(&mut fuzzer);
                 }
             });
         }
@@ -37,33 +37,38 @@ fn everywhere(count: u64, attempt: impl Fn(&mut Noise<'_>) + Sync) {
 }
 
 #[test]
-fn the_parser_survives_and_print_is_its_inverse() {
-    let understood = AtomicU64::new(0);
-    everywhere(inputs() * 6 / 10, |noise| {
-        let text = noise.text();
-        let (scenario, problems) = scenario::parse(LABS, &text);
-        for problem in &problems {
-            let (start, end) = (problem.start as usize, problem.end as usize);
-            let sound = start <= end && text.get(start..end).is_some();
-            assert!(sound, "{problem:?} lies outside of {text:?}");
+fn parser_never_panics_and_printing_round_trips() {
+    let valid_count = AtomicU64::new(0);
+    fuzz_in_parallel(inputs() * 6 / 10, |fuzzer| {
+        let text = fuzzer.text();
+        let (scenario, diagnostics) = scenario::parse(LABS, &text);
+        for diagnostic in &diagnostics {
+            let (start, end) = (diagnostic.start as usize, diagnostic.end as usize);
+            let in_bounds = start <= end && text.get(start..end).is_some();
+            assert!(in_bounds, "{diagnostic:?} lies outside of {text:?}");
         }
         let printed = scenario::print(&scenario);
-        if problems.is_empty() {
-            understood.fetch_add(1, Ordering::Relaxed);
-            let (again, more) = scenario::parse(LABS, &printed);
-            assert!(more.is_empty(), "{more:?} in the print of {text:?}");
-            assert_eq!(scenario::print(&again), printed, "printing is not stable for {text:?}");
-            assert_eq!(said(&again), said(&scenario), "printing changes {text:?}");
+        if diagnostics.is_empty() {
+            valid_count.fetch_add(1, Ordering::Relaxed);
+            let (reparsed, new_diagnostics) = scenario::parse(LABS, &printed);
+            assert!(new_diagnostics.is_empty(), "{new_diagnostics:?} in the print of {text:?}");
+            assert_eq!(scenario::print(&reparsed), printed, "printing is not stable for {text:?}");
+            assert_eq!(
+                semantic_content(&reparsed),
+                semantic_content(&scenario),
+                "printing changes {text:?}"
+            );
         }
     });
     // Coverage: enough inputs must be valid scenarios.
-    assert!(understood.into_inner() > inputs() / 20);
+    assert!(valid_count.into_inner() > inputs() / 20);
 }
 
 /// The scenario without source positions.
-fn said(scenario: &scenario::Scenario) -> String {
-    let statements: Vec<_> = scenario.statements.iter().map(|it| (&it.when, &it.what)).collect();
-    let expected = scenario.expectations.iter().map(|it| (it.negated, it.mood, &it.claim));
+fn semantic_content(scenario: &scenario::Scenario) -> String {
+    let statements: Vec<_> = scenario.statements.iter().map(|it| (&it.when, &it.command)).collect();
+    let expected =
+        scenario.expectations.iter().map(|it| (it.negated, it.quantifier, &it.assertion));
     let (title, summary, tags) = (&scenario.title, &scenario.summary, &scenario.tags);
     let (clusters, loads, groups) = (&scenario.clusters, &scenario.loads, &scenario.groups);
     let tables = &scenario.tables;
@@ -75,11 +80,11 @@ fn said(scenario: &scenario::Scenario) -> String {
 }
 
 #[test]
-fn the_link_decoder_survives_damage() {
-    let sound: Vec<String> = examples().iter().map(|text| link_of(text)).collect();
-    everywhere(inputs() * 4 / 10, |noise| {
-        let text = &sound[noise.place(sound.len())];
+fn link_decoder_never_panics() {
+    let valid_links: Vec<String> = seed_corpus().iter().map(|text| encode_link(text)).collect();
+    fuzz_in_parallel(inputs() * 4 / 10, |fuzzer| {
+        let text = &valid_links[fuzzer.random_index(valid_links.len())];
         // Any result is acceptable except a panic or a hang.
-        drop(text_of(&noise.link(text)));
+        drop(decode_link(&fuzzer.mutate_chars(text)));
     });
 }

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 use shardlab::LABS;
 use shardlab::base::Time;
 use shardlab::scenario;
-use shardlab::session::{Session, link_of, text_of};
+use shardlab::session::{Session, decode_link, encode_link};
 use shardlab_testkit::{assert_holds, bugs, events, files, run_headless, scale};
 
 use crate::golden::format_event;
@@ -59,10 +59,13 @@ fn assert_described(name: &str, session: &Session) {
         }
     }
     for metric in session.final_metrics() {
-        assert!(!metric.shown.is_empty(), "{name}: {}", metric.name);
+        assert!(!metric.formatted.is_empty(), "{name}: {}", metric.name);
     }
     for verdict in session.verdicts() {
-        assert!(verdict.gloss.iter().all(|it| verdict.reason.ends_with(it)), "{name}: {verdict:?}");
+        assert!(
+            verdict.short_reason.iter().all(|it| verdict.reason.ends_with(it)),
+            "{name}: {verdict:?}"
+        );
     }
 }
 
@@ -112,7 +115,7 @@ fn sample_descriptions_match_their_snapshots() {
         let mut metrics = session.final_metrics();
         metrics.sort_by(|a, b| a.name.cmp(&b.name));
         for metric in metrics.iter().filter(|metric| metric.value != 0) {
-            let _ = write!(lines, "\n{} = {}", metric.name, metric.shown);
+            let _ = write!(lines, "\n{} = {}", metric.name, metric.formatted);
         }
         insta::assert_snapshot!(format!("sample_{sample}"), lines);
     }
@@ -121,7 +124,7 @@ fn sample_descriptions_match_their_snapshots() {
 #[test]
 fn every_scenario_is_tested_and_has_a_unique_title() {
     let (gallery, mut titles) = (gallery(), BTreeSet::new());
-    let on_disk = harness::place::files(&files::root().join("static/scenarios"));
+    let on_disk = harness::paths::files(&files::root().join("static/scenarios"));
     assert_eq!(gallery.len(), on_disk.len(), "add the new directory to `lab_tests!`");
     for (name, text) in gallery {
         assert!(titles.insert(scenario::parse(LABS, &text).0.title), "{name} repeats a title");
@@ -129,20 +132,20 @@ fn every_scenario_is_tested_and_has_a_unique_title() {
 }
 
 #[test]
-fn every_card_says_its_question_and_its_answer() {
+fn summaries_have_question_and_answer() {
     for (name, text) in gallery() {
-        let summary = Session::open_in_steps(LABS, &text).summary();
+        let summary = Session::open_incremental(LABS, &text).summary();
         assert!(summary.contains("? ") && summary.ends_with('.'), "{name}: {summary}");
     }
 }
 
 /// The trace hash after computing in small slices and seeking back and forth.
-fn by_ways(text: &str) -> u64 {
+fn hash_with_seeks(text: &str) -> u64 {
     let mut session = Session::open(LABS, text);
     while !session.compute(777) {}
     let end = session.end();
-    for share in [70, 20, 90, 0, 50] {
-        session.seek(Time(end.0 * share / 100));
+    for percent in [70, 20, 90, 0, 50] {
+        session.seek(Time(end.0 * percent / 100));
     }
     session.seek(end);
     while !session.compute(777) {}
@@ -150,33 +153,34 @@ fn by_ways(text: &str) -> u64 {
 }
 
 fn printed(text: &str) -> String {
-    let (scenario, problems) = scenario::parse(LABS, text);
-    assert!(problems.is_empty(), "{problems:?}");
+    let (scenario, diagnostics) = scenario::parse(LABS, text);
+    assert!(diagnostics.is_empty(), "{diagnostics:?}");
     scenario::print(&scenario)
 }
 
 #[test]
-fn pieces_seeking_printing_and_the_order_of_statements_change_no_trace() {
+fn trace_is_stable_under_seeking_printing_and_reordering() {
     let mut differing = Vec::new();
     for (name, text) in gallery().iter().step_by(scale::step(25, 1)) {
-        let known = hash(text);
+        let expected = hash(text);
         // Combine the transformations, and only try them separately to diagnose a mismatch.
-        if by_ways(&turned(&printed(text))) == known {
+        if hash_with_seeks(&reorder_timed_statements(&printed(text))) == expected {
             continue;
         }
-        let ways = [
-            ("pieces and seeking", by_ways(text)),
+        let variants = [
+            ("pieces and seeking", hash_with_seeks(text)),
             ("printing", hash(&printed(text))),
-            ("another order of statements", hash(&turned(text))),
+            ("another order of statements", hash(&reorder_timed_statements(text))),
         ];
-        let blamed = ways.iter().filter(|way| way.1 != known).map(|way| way.0);
+        let blamed =
+            variants.iter().filter(|variant| variant.1 != expected).map(|variant| variant.0);
         differing.push(format!("{name}: {}", blamed.collect::<Vec<_>>().join(", ")));
     }
     assert!(differing.is_empty(), "another trace by\n{}", differing.join("\n"));
 }
 
 /// Reorders the `at` statements, keeping each with its continuation and `after` lines.
-fn turned(text: &str) -> String {
+fn reorder_timed_statements(text: &str) -> String {
     let mut blocks: Vec<String> = Vec::new();
     for line in text.lines() {
         match blocks.last_mut() {
@@ -187,26 +191,26 @@ fn turned(text: &str) -> String {
             _ => blocks.push(line.to_owned()),
         }
     }
-    let moment = |block: &str| {
+    let timestamp = |block: &str| {
         let mut words = block.split_whitespace();
         (words.next() == Some("at")).then(|| words.next().map(str::to_owned)).flatten()
     };
-    let places: Vec<usize> =
-        (0..blocks.len()).filter(|at| moment(&blocks[*at]).is_some()).collect();
-    let mut timed: Vec<String> = places.iter().map(|at| blocks[*at].clone()).collect();
+    let positions: Vec<usize> =
+        (0..blocks.len()).filter(|at| timestamp(&blocks[*at]).is_some()).collect();
+    let mut timed: Vec<String> = positions.iter().map(|at| blocks[*at].clone()).collect();
     // The sort is stable, so statements with the same timestamp keep their order.
-    timed.sort_by_key(|block| Reverse(moment(block)));
-    for (place, block) in places.into_iter().zip(timed) {
-        blocks[place] = block;
+    timed.sort_by_key(|block| Reverse(timestamp(block)));
+    for (position, block) in positions.into_iter().zip(timed) {
+        blocks[position] = block;
     }
     blocks.join("\n") + "\n"
 }
 
 #[test]
-fn a_link_brings_back_the_very_text_and_stays_short() {
+fn links_round_trip_and_stay_short() {
     for (name, text) in gallery() {
-        let packed = link_of(&text);
-        assert_eq!(text_of(&packed).as_deref(), Ok(text.as_str()), "{name}");
+        let packed = encode_link(&text);
+        assert_eq!(decode_link(&packed).as_deref(), Ok(text.as_str()), "{name}");
         assert!(packed.len() < 2_000, "{name}: the link has {} characters", packed.len());
     }
 }

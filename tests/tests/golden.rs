@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use shardlab::LABS;
-use shardlab::session::{EventFact, Lane, Session};
+use shardlab::session::{EventView, Session, TimelineLane};
 use shardlab_testkit::{events, files};
 
 /// A scenario with this comment also records messages and timers.
@@ -34,9 +34,10 @@ fn transcript(scenario: &str) -> String {
     for diagnostic in session.diagnostics() {
         let _ = writeln!(lines, "! line {}: {}", diagnostic.line, diagnostic.message);
     }
-    session.run_through();
+    session.run_to_end();
     let all_events = scenario.contains(ALL_EVENTS);
-    for event in events(&session).iter().filter(|it| all_events || it.lane != Lane::Wire) {
+    for event in events(&session).iter().filter(|it| all_events || it.lane != TimelineLane::Network)
+    {
         let _ = writeln!(lines, "{}", format_event(event));
     }
     for verdict in session.verdicts() {
@@ -51,8 +52,8 @@ fn transcript(scenario: &str) -> String {
 }
 
 /// The time in seconds, the node and the description.
-pub(crate) fn format_event(event: &EventFact) -> String {
+pub(crate) fn format_event(event: &EventView) -> String {
     let (seconds, micros) = (event.at.0 / 1_000_000, event.at.0 % 1_000_000);
-    let line = format!("{seconds:>3}.{micros:06} {:<8} {}", event.place, event.text);
+    let line = format!("{seconds:>3}.{micros:06} {:<8} {}", event.node_name, event.text);
     line.trim_end().to_owned()
 }

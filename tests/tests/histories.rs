@@ -1,30 +1,30 @@
 //! Runs the linearizability checker on histories with known verdicts.
 
-use harness::check::Known;
-use harness::vector::Asked;
+use harness::check::KnownHistory;
+use harness::oracle_client::OracleClient;
 use shardlab_testkit::report_skipped;
 
-fn all_right(known: &[Known]) {
-    let failures: Vec<String> = known
+fn assert_verdicts(histories: &[KnownHistory]) {
+    let failures: Vec<String> = histories
         .iter()
-        .filter_map(|it| it.check(&mut Asked::Native).transpose())
+        .filter_map(|it| it.check(&mut OracleClient::Native).transpose())
         .map(Result::unwrap)
         .collect();
     assert!(failures.is_empty(), "{failures:#?}");
 }
 
 #[test]
-fn our_own_histories_get_their_verdicts() {
-    let known = Known::own();
-    assert!(known.iter().filter(|it| it.linearizable).count() >= 5, "{known:?}");
-    assert!(known.iter().filter(|it| !it.linearizable).count() >= 5, "{known:?}");
-    all_right(&known);
+fn bundled_histories_match_known_verdicts() {
+    let histories = KnownHistory::golden();
+    assert!(histories.iter().filter(|it| it.linearizable).count() >= 5, "{histories:?}");
+    assert!(histories.iter().filter(|it| !it.linearizable).count() >= 5, "{histories:?}");
+    assert_verdicts(&histories);
 }
 
 #[test]
-fn the_histories_of_others_get_their_verdicts() {
-    match Known::outside() {
-        Some(known) => all_right(&known),
+fn external_histories_match_known_verdicts() {
+    match KnownHistory::external() {
+        Some(histories) => assert_verdicts(&histories),
         None => report_skipped("../shared/outside/histories is missing"),
     }
 }

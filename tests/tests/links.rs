@@ -2,51 +2,51 @@
 //!
 //! `golden/links.txt` is an append-only fixture. Trace hashes follow the engine, so they are a snapshot.
 
-use harness::place;
+use harness::paths;
 use shardlab::LABS;
-use shardlab::session::text_of;
+use shardlab::session::decode_link;
 use shardlab_testkit::run_headless;
 
 /// A published link and the scenario that it encodes.
-struct Golden {
+struct GoldenLink {
     link: String,
     text: String,
 }
 
-fn held() -> String {
-    place::read(&place::root().join("tests/golden/links.txt"))
+fn read_fixture() -> String {
+    paths::read(&paths::root().join("tests/golden/links.txt"))
         .expect("the golden links can be read")
 }
 
-fn golden() -> Vec<Golden> {
-    let held = held();
-    let entries = held.split("\n\n").filter(|entry| entry.starts_with("link "));
-    let part = |entry: &str, word: &str| {
-        let line = entry.lines().find_map(|line| line.strip_prefix(word));
+fn golden_links() -> Vec<GoldenLink> {
+    let fixture = read_fixture();
+    let entries = fixture.split("\n\n").filter(|entry| entry.starts_with("link "));
+    let field = |entry: &str, prefix: &str| {
+        let line = entry.lines().find_map(|line| line.strip_prefix(prefix));
         line.unwrap_or_default().to_owned()
     };
     let text = |entry: &str| {
         let lines = entry.lines().filter_map(|line| line.strip_prefix("  "));
         lines.map(|line| format!("{line}\n")).collect::<String>()
     };
-    let golden = |entry| Golden { link: part(entry, "link "), text: text(entry) };
+    let golden = |entry| GoldenLink { link: field(entry, "link "), text: text(entry) };
     entries.map(golden).collect()
 }
 
 #[test]
-fn every_golden_link_still_brings_back_its_text() {
-    let golden = golden();
+fn golden_links_decode_to_original_text() {
+    let golden = golden_links();
     assert!(golden.len() >= 3, "{} links", golden.len());
-    for Golden { link, text } in golden {
-        assert_eq!(text_of(&link).as_deref(), Ok(text.as_str()), "{link}");
+    for GoldenLink { link, text } in golden {
+        assert_eq!(decode_link(&link).as_deref(), Ok(text.as_str()), "{link}");
     }
 }
 
 #[test]
-fn every_golden_text_still_gives_its_trace() {
-    let traces: Vec<String> = golden()
+fn golden_link_traces_match_snapshot() {
+    let traces: Vec<String> = golden_links()
         .iter()
-        .map(|Golden { text, .. }| {
+        .map(|GoldenLink { text, .. }| {
             let session = run_headless(LABS, text);
             format!("{:016x}  {}", session.hash(), session.title())
         })

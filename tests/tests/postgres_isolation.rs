@@ -2,29 +2,29 @@
 
 use std::time::Duration;
 
-use harness::postgres::{Client, Server, heard};
+use harness::postgres::{Client, Server, normalize_response};
 use shardlab::base::Rng;
 use shardlab::isolation::{
-    Answer, Busy, Change, Engine, Failure, Filter, KeySet, Level, Point, Statement, Step,
-    TransactionId,
+    Assignment, Engine, Filter, IsolationLevel, KeySet, SavepointOp, Statement, StatementOutput,
+    StatementStatus, TransactionId, TxnError, WaitPolicy,
 };
 use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 
-const ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
+const INITIAL_ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
 
 fn condition(filter: Filter) -> String {
     match filter {
         Filter::All => String::from("true"),
         Filter::Key(key) => format!("id = {key}"),
         Filter::Range(first, count) => format!("id >= {first} and id < {first} + {count}"),
-        Filter::Keys(these) => {
+        Filter::Keys(key_set) => {
             let keys: Vec<String> =
-                (0..64).filter(|key| these.has(*key)).map(|key| key.to_string()).collect();
+                (0..64).filter(|key| key_set.contains(*key)).map(|key| key.to_string()).collect();
             format!("id in ({})", keys.join(", "))
         }
         Filter::Value(value) => format!("value = {value}"),
-        Filter::Multiple(of) => format!("value % {of} = 0"),
+        Filter::Multiple(divisor) => format!("value % {divisor} = 0"),
     }
 }
 
@@ -32,18 +32,18 @@ fn sql(statement: Statement) -> String {
     let rows = "select id || '=' || value from test where";
     match statement {
         Statement::Read(filter) => format!("{rows} {};", condition(filter)),
-        Statement::Lock(filter, busy) => {
-            let busy = match busy {
-                Busy::Wait => "",
-                Busy::NoWait => " nowait",
-                Busy::Skip => " skip locked",
+        Statement::Lock(filter, wait_policy) => {
+            let wait_policy = match wait_policy {
+                WaitPolicy::Wait => "",
+                WaitPolicy::NoWait => " nowait",
+                WaitPolicy::Skip => " skip locked",
             };
-            format!("{rows} {} for update{busy};", condition(filter))
+            format!("{rows} {} for update{wait_policy};", condition(filter))
         }
         Statement::Update(filter, change) => {
             let value = match change {
-                Change::To(value) => value.to_string(),
-                Change::By(more) => format!("value + {more}"),
+                Assignment::To(value) => value.to_string(),
+                Assignment::By(delta) => format!("value + {delta}"),
             };
             format!("update test set value = {value} where {};", condition(filter))
         }
@@ -52,282 +52,317 @@ fn sql(statement: Statement) -> String {
     }
 }
 
-fn word(step: &Step) -> String {
+fn format_step(step: &StatementStatus) -> String {
     match step {
-        Step::Done(Answer::Rows(rows)) => {
+        StatementStatus::Done(StatementOutput::Rows(rows)) => {
             let rows: Vec<String> =
                 rows.iter().map(|(key, value)| format!("{key}={value}")).collect();
             rows.join(",")
         }
-        Step::Done(_) => String::new(),
-        Step::Waits(_) => String::from("waits"),
-        Step::Failed(Failure::Updated(_)) => String::from("changed"),
-        Step::Failed(Failure::Locked(_)) => String::from("locked"),
-        Step::Failed(other) => format!("{other:?}").to_lowercase(),
+        StatementStatus::Done(_) => String::new(),
+        StatementStatus::Blocked(_) => String::from("waits"),
+        StatementStatus::Failed(TxnError::ConcurrentUpdate(_)) => String::from("changed"),
+        StatementStatus::Failed(TxnError::Locked(_)) => String::from("locked"),
+        StatementStatus::Failed(other) => format!("{other:?}").to_lowercase(),
     }
 }
 
-fn random(rng: &mut Rng) -> Statement {
+fn random_statement(rng: &mut Rng) -> Statement {
     let filter = |rng: &mut Rng| match rng.below(7) {
         0 => Filter::All,
         1 => Filter::Value(10 * rng.between(1, 4) as i64),
         2 => Filter::Multiple(rng.between(3, 4) as i64),
         3 => {
-            let keys = KeySet::default().and(rng.between(1, 2) as i64);
-            Filter::Keys(keys.and(rng.between(3, 4) as i64))
+            let keys = KeySet::default().with(rng.between(1, 2) as i64);
+            Filter::Keys(keys.with(rng.between(3, 4) as i64))
         }
         _ => Filter::Key(rng.between(1, 4) as i64),
     };
-    let busy = [Busy::Wait, Busy::NoWait, Busy::Skip];
+    let wait_policy = [WaitPolicy::Wait, WaitPolicy::NoWait, WaitPolicy::Skip];
     match rng.below(10) {
         0..=3 => Statement::Read(filter(rng)),
-        4 => Statement::Lock(filter(rng), busy[rng.below(3) as usize]),
-        5 => Statement::Update(filter(rng), Change::By(5)),
-        6 | 7 => Statement::Update(filter(rng), Change::To(10 * rng.between(1, 4) as i64)),
+        4 => Statement::Lock(filter(rng), wait_policy[rng.below(3) as usize]),
+        5 => Statement::Update(filter(rng), Assignment::By(5)),
+        6 | 7 => Statement::Update(filter(rng), Assignment::To(10 * rng.between(1, 4) as i64)),
         8 => Statement::Delete(filter(rng)),
         _ => Statement::Insert(rng.between(1, 5) as i64, 10 * rng.between(1, 4) as i64),
     }
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum End {
+enum TrialOutcome {
     Same,
     /// The choice of deadlock victim depends on timing.
     Deadlock,
     /// Several sessions were unblocked at once, so their order depends on timing.
     Race,
     /// Only one engine reported a serialization failure at this step.
-    Refused {
+    SerializationMismatch {
         ours: bool,
     },
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Asked {
+enum SessionOp {
     Statement(Statement),
-    Point(Point),
+    Savepoint(SavepointOp),
 }
 
 /// A transaction's operations with our results; `None` for a failed operation.
-type Script = Vec<(Asked, Option<Answer>)>;
+type Script = Vec<(SessionOp, Option<StatementOutput>)>;
 
 /// Whether some serial order reproduces the transactions' results and the final rows.
-fn has_order(engine: &Engine, left: &[Script], rows: &[(i64, i64)]) -> bool {
-    if left.is_empty() {
+fn has_serial_order(engine: &Engine, remaining: &[Script], rows: &[(i64, i64)]) -> bool {
+    if remaining.is_empty() {
         return engine.rows() == rows;
     }
-    (0..left.len()).any(|first| {
-        let (mut engine, mut left) = (engine.clone(), left.to_vec());
-        let id = engine.begin(Level::ReadCommitted);
-        let is_same = left.remove(first).into_iter().all(|step| match step {
+    (0..remaining.len()).any(|first| {
+        let (mut engine, mut remaining) = (engine.clone(), remaining.to_vec());
+        let id = engine.begin(IsolationLevel::ReadCommitted);
+        let is_same = remaining.remove(first).into_iter().all(|step| match step {
             // Skipping locked rows is not serializable, by design.
-            (_, None) | (Asked::Statement(Statement::Lock(_, Busy::Skip)), _) => true,
-            (Asked::Statement(it), Some(answer)) => engine.execute(id, it) == Step::Done(answer),
-            (Asked::Point(it), Some(answer)) => engine.mark(id, it) == Step::Done(answer),
+            (_, None) | (SessionOp::Statement(Statement::Lock(_, WaitPolicy::Skip)), _) => true,
+            (SessionOp::Statement(it), Some(answer)) => {
+                engine.execute(id, it) == StatementStatus::Done(answer)
+            }
+            (SessionOp::Savepoint(it), Some(answer)) => {
+                engine.savepoint(id, it) == StatementStatus::Done(answer)
+            }
         });
         engine.commit(id);
-        is_same && has_order(&engine, &left, rows)
+        is_same && has_serial_order(&engine, &remaining, rows)
     })
 }
 
-struct Play<'c> {
+struct Trial<'c> {
     clients: &'c mut [Client],
     control: &'c mut Client,
     engine: Engine,
-    all: Vec<TransactionId>,
+    txn_ids: Vec<TransactionId>,
     waiting: Vec<bool>,
-    told: Vec<String>,
+    transcript: Vec<String>,
     /// Once this is not `Same`, only our engine continues.
-    end: End,
+    outcome: TrialOutcome,
     scripts: Vec<Script>,
     committed: Vec<Script>,
     /// Whether our engine aborted a transaction because of a conflict.
-    refused: bool,
+    aborted: bool,
 }
 
-impl Play<'_> {
-    fn compare(&mut self, at: usize, ours: &str, theirs: &str, level: Level) -> Option<End> {
-        self.told.push(format!("{}: {ours} | {theirs}", at + 1));
+impl Trial<'_> {
+    fn compare(
+        &mut self,
+        session: usize,
+        ours: &str,
+        theirs: &str,
+        level: IsolationLevel,
+    ) -> Option<TrialOutcome> {
+        self.transcript.push(format!("{}: {ours} | {theirs}", session + 1));
         if ours == theirs {
             return None;
         }
         if ours == "deadlock" || theirs == "deadlock" {
-            return Some(End::Deadlock);
+            return Some(TrialOutcome::Deadlock);
         }
-        let refused = |word: &str| word == "dependencies";
-        if level == Level::Serializable && (refused(ours) || refused(theirs)) {
-            return Some(End::Refused { ours: refused(ours) });
+        let aborted = |word: &str| word == "dependencies";
+        if level == IsolationLevel::Serializable && (aborted(ours) || aborted(theirs)) {
+            return Some(TrialOutcome::SerializationMismatch { ours: aborted(ours) });
         }
-        panic!("{level:?}: ours beside theirs\n{}", self.told.join("\n"));
+        panic!("{level:?}: ours beside theirs\n{}", self.transcript.join("\n"));
     }
 
     /// Records our result and compares it with PostgreSQL's.
-    fn answered(&mut self, at: usize, ours: &Step, level: Level) {
-        self.waiting[at] = matches!(ours, Step::Waits(_));
-        match (ours, self.scripts[at].last_mut()) {
-            (Step::Done(Answer::Ended(true)), _) => self.committed.push(self.scripts[at].clone()),
-            (Step::Done(answer), Some((_, last))) => *last = Some(answer.clone()),
-            (Step::Failed(Failure::Dependencies | Failure::Updated(_) | Failure::Deadlock), _) => {
-                self.refused = true;
+    fn record_result(&mut self, session: usize, ours: &StatementStatus, level: IsolationLevel) {
+        self.waiting[session] = matches!(ours, StatementStatus::Blocked(_));
+        match (ours, self.scripts[session].last_mut()) {
+            (StatementStatus::Done(StatementOutput::Ended(true)), _) => {
+                self.committed.push(self.scripts[session].clone())
+            }
+            (StatementStatus::Done(answer), Some((_, last))) => *last = Some(answer.clone()),
+            (
+                StatementStatus::Failed(
+                    TxnError::SerializationFailure
+                    | TxnError::ConcurrentUpdate(_)
+                    | TxnError::Deadlock,
+                ),
+                _,
+            ) => {
+                self.aborted = true;
             }
             _ => {}
         }
-        if self.end == End::Same {
-            let mut told = Vec::new();
-            let is_through = self.clients[at].settles(self.control, &mut told);
-            let theirs = if is_through { heard(&told) } else { String::from("waits") };
-            self.end = self.compare(at, &word(ours), &theirs, level).unwrap_or(End::Same);
+        if self.outcome == TrialOutcome::Same {
+            let mut output = Vec::new();
+            let completed = self.clients[session].finishes_unblocked(self.control, &mut output);
+            let theirs =
+                if completed { normalize_response(&output) } else { String::from("waits") };
+            self.outcome = self
+                .compare(session, &format_step(ours), &theirs, level)
+                .unwrap_or(TrialOutcome::Same);
         }
     }
 
     /// Compares one statement and every statement that it unblocks.
-    fn step(&mut self, at: usize, text: &str, ours: &Step, level: Level) {
-        self.told.push(format!("{} {text}", at + 1));
-        if self.end == End::Same {
-            self.clients[at].say(text);
+    fn step(&mut self, session: usize, text: &str, ours: &StatementStatus, level: IsolationLevel) {
+        self.transcript.push(format!("{} {text}", session + 1));
+        if self.outcome == TrialOutcome::Same {
+            self.clients[session].send(text);
         }
-        self.answered(at, ours, level);
-        let onward: Vec<(TransactionId, Step)> =
-            std::iter::from_fn(|| self.engine.go_on()).collect();
-        if onward.len() > 1 && self.end == End::Same {
-            self.end = End::Race;
+        self.record_result(session, ours, level);
+        let unblocked: Vec<(TransactionId, StatementStatus)> =
+            std::iter::from_fn(|| self.engine.resume_next()).collect();
+        if unblocked.len() > 1 && self.outcome == TrialOutcome::Same {
+            self.outcome = TrialOutcome::Race;
         }
-        for (id, step) in onward {
-            let other = self.all.iter().position(|known| *known == id).expect("one of these");
-            self.answered(other, &step, level);
+        for (id, step) in unblocked {
+            let other = self.txn_ids.iter().position(|known| *known == id).expect("one of these");
+            self.record_result(other, &step, level);
         }
     }
 }
 
 /// Returns the outcome, and whether our engine aborted a transaction because of a conflict.
-fn play(clients: &mut [Client], control: &mut Client, seed: u64) -> (End, bool) {
+fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialOutcome, bool) {
     let mut rng = Rng::derive(seed, 15);
     let (level, begin) = [
-        (Level::ReadCommitted, "begin isolation level read committed;"),
-        (Level::RepeatableRead, "begin isolation level repeatable read;"),
-        (Level::Serializable, "begin isolation level serializable;"),
+        (IsolationLevel::ReadCommitted, "begin isolation level read committed;"),
+        (IsolationLevel::RepeatableRead, "begin isolation level repeatable read;"),
+        (IsolationLevel::Serializable, "begin isolation level serializable;"),
     ][(seed % 3) as usize];
-    let values = ROWS.map(|(key, value)| format!("({key}, {value})")).join(", ");
-    control.ask(&format!(
+    let values = INITIAL_ROWS.map(|(key, value)| format!("({key}, {value})")).join(", ");
+    control.query(&format!(
         "drop table if exists test; create table test (id int primary key, value int); insert into test values {values};"
     ));
-    let mut engine = Engine::new(ROWS);
+    let mut engine = Engine::new(INITIAL_ROWS);
     let count = rng.between(2, 4) as usize;
     let clients = &mut clients[..count];
-    let all: Vec<TransactionId> = (0..count).map(|_| engine.begin(level)).collect();
+    let txn_ids: Vec<TransactionId> = (0..count).map(|_| engine.begin(level)).collect();
     for client in clients.iter_mut() {
-        client.ask(begin);
+        client.query(begin);
     }
-    let mut left: Vec<u64> = (0..count).map(|_| rng.between(2, 7)).collect();
-    let (waiting, told) = (vec![false; count], vec![format!("seed {seed}, {level:?}")]);
-    let mut play = Play {
+    let mut remaining: Vec<u64> = (0..count).map(|_| rng.between(2, 7)).collect();
+    let (waiting, output) = (vec![false; count], vec![format!("seed {seed}, {level:?}")]);
+    let mut trial = Trial {
         clients,
         control,
         engine,
-        all,
+        txn_ids,
         waiting,
-        told,
-        end: End::Same,
+        transcript: output,
+        outcome: TrialOutcome::Same,
         scripts: vec![Vec::new(); count],
         committed: Vec::new(),
-        refused: false,
+        aborted: false,
     };
     loop {
-        let free: Vec<usize> =
-            (0..count).filter(|at| left[*at] > 0 && !play.waiting[*at]).collect();
-        let Some(at) = free.get(rng.below(free.len().max(1) as u64) as usize).copied() else {
+        let free: Vec<usize> = (0..count)
+            .filter(|session| remaining[*session] > 0 && !trial.waiting[*session])
+            .collect();
+        let Some(session) = free.get(rng.below(free.len().max(1) as u64) as usize).copied() else {
             break;
         };
-        left[at] -= 1;
-        let id = play.all[at];
-        match left[at] {
-            0 if rng.chance(150_000) => {
-                play.engine.abort(id);
-                play.step(at, "rollback;", &Step::Done(Answer::Ended(false)), level);
+        remaining[session] -= 1;
+        let id = trial.txn_ids[session];
+        match remaining[session] {
+            0 if rng.bernoulli(150_000) => {
+                trial.engine.abort(id);
+                trial.step(
+                    session,
+                    "rollback;",
+                    &StatementStatus::Done(StatementOutput::Ended(false)),
+                    level,
+                );
             }
             0 => {
-                let ours = play.engine.commit(id);
-                play.step(at, "commit;", &ours, level);
+                let ours = trial.engine.commit(id);
+                trial.step(session, "commit;", &ours, level);
             }
-            _ if rng.chance(250_000) => {
+            _ if rng.bernoulli(250_000) => {
                 let label = rng.below(2) as u32;
-                let (point, word) = match rng.below(5) {
-                    0 | 1 => (Point::Set(label), "savepoint"),
-                    2 | 3 => (Point::Back(label), "rollback to"),
-                    _ => (Point::Release(label), "release"),
+                let (savepoint, word) = match rng.below(5) {
+                    0 | 1 => (SavepointOp::Set(label), "savepoint"),
+                    2 | 3 => (SavepointOp::RollbackTo(label), "rollback to"),
+                    _ => (SavepointOp::Release(label), "release"),
                 };
-                play.scripts[at].push((Asked::Point(point), None));
-                let ours = play.engine.mark(id, point);
-                play.step(at, &format!("{word} s{label};"), &ours, level);
+                trial.scripts[session].push((SessionOp::Savepoint(savepoint), None));
+                let ours = trial.engine.savepoint(id, savepoint);
+                trial.step(session, &format!("{word} s{label};"), &ours, level);
             }
             _ => {
-                let statement = random(&mut rng);
-                play.scripts[at].push((Asked::Statement(statement), None));
-                let ours = play.engine.execute(id, statement);
-                play.step(at, &sql(statement), &ours, level);
+                let statement = random_statement(&mut rng);
+                trial.scripts[session].push((SessionOp::Statement(statement), None));
+                let ours = trial.engine.execute(id, statement);
+                trial.step(session, &sql(statement), &ours, level);
             }
         }
     }
-    if level == Level::Serializable {
-        let is_serial = has_order(&Engine::new(ROWS), &play.committed, &play.engine.rows());
-        assert!(is_serial, "no order explains {:?}\n{}", play.committed, play.told.join("\n"));
+    if level == IsolationLevel::Serializable {
+        let is_serial =
+            has_serial_order(&Engine::new(INITIAL_ROWS), &trial.committed, &trial.engine.rows());
+        assert!(
+            is_serial,
+            "no order explains {:?}\n{}",
+            trial.committed,
+            trial.transcript.join("\n")
+        );
     }
-    let (end, refused) = (play.end, play.refused);
-    let (waiting, told, ours) = (play.waiting, play.told, play.engine.rows());
-    if end == End::Same {
-        assert!(waiting.iter().all(|it| !it), "{}", told.join("\n"));
-        let rows = heard(&control.ask(&sql(Statement::Read(Filter::All))));
-        let ours = word(&Step::Done(Answer::Rows(ours.into())));
-        assert_eq!(ours, rows, "{}", told.join("\n"));
+    let (outcome, aborted) = (trial.outcome, trial.aborted);
+    let (waiting, output, ours) = (trial.waiting, trial.transcript, trial.engine.rows());
+    if outcome == TrialOutcome::Same {
+        assert!(waiting.iter().all(|it| !it), "{}", output.join("\n"));
+        let rows = normalize_response(&control.query(&sql(Statement::Read(Filter::All))));
+        let ours = format_step(&StatementStatus::Done(StatementOutput::Rows(ours.into())));
+        assert_eq!(ours, rows, "{}", output.join("\n"));
     } else {
         // Sessions may still be blocked, so cancel before rolling back.
         for client in clients.iter() {
-            control.ask(&format!("select pg_cancel_backend({});", client.pid()));
+            control.query(&format!("select pg_cancel_backend({});", client.pid()));
         }
         for client in clients.iter_mut() {
-            client.say("rollback;");
-            let mut told = Vec::new();
-            while client.hear(&mut told, Duration::from_millis(100)) {}
+            client.send("rollback;");
+            let mut output = Vec::new();
+            while client.read_response(&mut output, Duration::from_millis(100)) {}
         }
     }
-    (end, refused)
+    (outcome, aborted)
 }
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
-fn interleavings_have_the_answers_of_a_server() {
+fn interleavings_match_postgres() {
     let server = match Server::start("postgres") {
         Ok(server) => server,
-        Err(why) => {
-            report_skipped(format!("PostgreSQL is not available ({why})"));
+        Err(error) => {
+            report_skipped(format!("PostgreSQL is not available ({error})"));
             return;
         }
     };
     let seeds = scale::seeds(30, 0..=299);
-    let plays = seeds.len();
+    let trials = seeds.len();
     let mut clients: Vec<Client> = (0..4).map(|_| Client::open(&server)).collect();
     let mut control = Client::open(&server);
-    let (mut same, mut timed, mut ours, mut theirs) = (0, 0, 0, 0);
-    let mut needless = 0;
+    let (mut same, mut timing_dependent, mut ours, mut theirs) = (0, 0, 0, 0);
+    let mut false_positives = 0;
     for seed in seeds {
-        let (end, refused) = play(&mut clients, &mut control, seed);
-        needless += u32::from(end == End::Refused { ours: false } && !refused);
-        match end {
-            End::Same => same += 1,
-            End::Deadlock | End::Race => timed += 1,
-            End::Refused { ours: true } => ours += 1,
-            End::Refused { ours: false } => theirs += 1,
+        let (outcome, aborted) = run_trial(&mut clients, &mut control, seed);
+        false_positives +=
+            u32::from(outcome == TrialOutcome::SerializationMismatch { ours: false } && !aborted);
+        match outcome {
+            TrialOutcome::Same => same += 1,
+            TrialOutcome::Deadlock | TrialOutcome::Race => timing_dependent += 1,
+            TrialOutcome::SerializationMismatch { ours: true } => ours += 1,
+            TrialOutcome::SerializationMismatch { ours: false } => theirs += 1,
         }
     }
     println!(
-        "{plays} plays: {same} the same to the end, {timed} up to a deadlock or a race; serializable ones were \
+        "{trials} plays: {same} the same to the end, {timing_dependent} up to a deadlock or a race; serializable ones were \
          refused by us alone {ours} times, by the server alone {theirs} times"
     );
-    let rate = |count: u32| f64::from(count) * 300.0 / plays as f64;
+    let rate = |count: u32| f64::from(count) * 300.0 / trials as f64;
     println!(
-        "each serializable play of ours has a serial order; we refused first in {:.2} % of them, and the server refused needlessly in {needless} ({:.2} %)",
+        "each serializable play of ours has a serial order; we refused first in {:.2} % of them, and the server refused needlessly in {false_positives} ({:.2} %)",
         rate(ours),
-        rate(needless)
+        rate(false_positives)
     );
-    assert!(scale::is_replay() || same > plays * 7 / 10, "{same} of {plays}");
+    assert!(scale::is_replay() || same > trials * 7 / 10, "{same} of {trials}");
 }

@@ -6,17 +6,17 @@ use std::fmt::Write as _;
 use shardlab::base::Rng;
 use shardlab::base::hash::mix;
 use shardlab::base::sketch::{CountMin, HyperLogLog, SpaceSaving};
-use shardlab::client::Verb;
-use shardlab::client::workload::{Choice, Keys};
+use shardlab::client::OpKind;
+use shardlab::client::workload::{KeyDistribution, KeyGenerator};
 
-const STREAM: u64 = 1_000_000;
-const DISTINCT: u32 = 100_000;
+const STREAM_LEN: u64 = 1_000_000;
+const KEY_SPACE: u32 = 100_000;
 
 /// A fixed key stream with Zipf exponent 1.2.
 fn stream() -> Vec<u64> {
-    let keys = Keys::new("k{n}", DISTINCT, Choice::Zipf(1_200));
+    let keys = KeyGenerator::new("k{n}", KEY_SPACE, KeyDistribution::Zipf(1_200));
     let mut rng = Rng::derive(15, 3);
-    (0..STREAM).map(|_| keys.draw(Verb::Get, &mut rng, 0, (0, 1))).collect()
+    (0..STREAM_LEN).map(|_| keys.sample(OpKind::Get, &mut rng, 0, (0, 1))).collect()
 }
 
 fn hyperloglog(table: &mut String) {
@@ -27,7 +27,7 @@ fn hyperloglog(table: &mut String) {
         for trial in 0..TRIALS {
             let mut rng = Rng::derive(trial, u64::from(precision));
             let mut sketch = HyperLogLog::new(precision);
-            (0..KEYS).for_each(|_| sketch.add(rng.bits()));
+            (0..KEYS).for_each(|_| sketch.add(rng.next_u64()));
             let error = (sketch.count() as f64 - KEYS as f64) / KEYS as f64;
             squares += error * error;
         }
@@ -40,19 +40,21 @@ fn hyperloglog(table: &mut String) {
     }
 }
 
-fn count_min(stream: &[u64], truth: &BTreeMap<u64, u64>, table: &mut String) {
-    for (error, chance) in [(10_000, 50_000), (1_000, 10_000)] {
-        let mut sketch = CountMin::within(error, chance);
+fn count_min(stream: &[u64], exact_counts: &BTreeMap<u64, u64>, table: &mut String) {
+    for (error, failure_ppm) in [(10_000, 50_000), (1_000, 10_000)] {
+        let mut sketch = CountMin::with_error_bound(error, failure_ppm);
         stream.iter().for_each(|key| sketch.add(mix(*key), 1));
         let (width, depth) = sketch.size();
         let (mut under, mut over) = (0_u64, 0_u64);
-        for (key, count) in truth {
-            let told = u64::from(sketch.count(mix(*key)));
-            under += u64::from(told < *count);
-            over += u64::from(told.saturating_sub(*count) > STREAM * u64::from(error) / 1_000_000);
+        for (key, count) in exact_counts {
+            let estimate = u64::from(sketch.count(mix(*key)));
+            under += u64::from(estimate < *count);
+            over += u64::from(
+                estimate.saturating_sub(*count) > STREAM_LEN * u64::from(error) / 1_000_000,
+            );
         }
-        let share = over as f64 / truth.len() as f64;
-        let delta = f64::from(chance) / 1e6;
+        let share = over as f64 / exact_counts.len() as f64;
+        let delta = f64::from(failure_ppm) / 1e6;
         assert!(under == 0 && share <= delta, "{under} too low, {share} too high");
         let _ = writeln!(
             table,
@@ -62,20 +64,21 @@ fn count_min(stream: &[u64], truth: &BTreeMap<u64, u64>, table: &mut String) {
     }
 }
 
-fn space_saving(stream: &[u64], truth: &BTreeMap<u64, u64>, table: &mut String) {
+fn space_saving(stream: &[u64], exact_counts: &BTreeMap<u64, u64>, table: &mut String) {
     for counters in [10, 100, 1_000] {
         let mut sketch = SpaceSaving::new(counters);
         stream.iter().for_each(|key| sketch.add(mix(*key), &key.to_string(), 1));
-        let bound = STREAM / counters as u64;
+        let bound = STREAM_LEN / counters as u64;
         let top = sketch.top(counters);
-        let count = |key: &str| key.parse().ok().and_then(|key: u64| truth.get(&key)).copied();
+        let count =
+            |key: &str| key.parse().ok().and_then(|key: u64| exact_counts.get(&key)).copied();
         let over = top.iter().map(|heavy| heavy.count - count(&heavy.key).unwrap_or(0)).max();
         let over = over.unwrap_or(0);
-        let heavy = truth.iter().filter(|(_, count)| **count > bound);
+        let heavy = exact_counts.iter().filter(|(_, count)| **count > bound);
         let missing = heavy.filter(|(key, _)| !top.iter().any(|it| *it.key == key.to_string()));
         let missing = missing.count();
         assert!(over <= bound && missing == 0, "{over} over, {missing} missing");
-        let (over, bound) = (over as f64 / STREAM as f64, bound as f64 / STREAM as f64);
+        let (over, bound) = (over as f64 / STREAM_LEN as f64, bound as f64 / STREAM_LEN as f64);
         let _ = writeln!(
             table,
             "space-saving k={counters:<4}  over by {over:.5} N  theory <= {bound:.5}  missing {missing}"
@@ -84,13 +87,13 @@ fn space_saving(stream: &[u64], truth: &BTreeMap<u64, u64>, table: &mut String) 
 }
 
 #[test]
-fn sketches_err_as_their_papers_say() {
+fn errors_are_within_theoretical_bounds() {
     let stream = stream();
-    let mut truth = BTreeMap::new();
-    stream.iter().for_each(|key| *truth.entry(*key).or_default() += 1);
+    let mut exact_counts = BTreeMap::new();
+    stream.iter().for_each(|key| *exact_counts.entry(*key).or_default() += 1);
     let mut table = String::new();
     hyperloglog(&mut table);
-    count_min(&stream, &truth, &mut table);
-    space_saving(&stream, &truth, &mut table);
+    count_min(&stream, &exact_counts, &mut table);
+    space_saving(&stream, &exact_counts, &mut table);
     insta::assert_snapshot!("errors", table);
 }

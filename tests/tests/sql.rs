@@ -1,34 +1,45 @@
 //! Checks the SQL engine against sqllogictest files and against SQLite.
 
-use harness::place;
+use harness::paths;
 use harness::sqlite::{self, Oracle};
 use shardlab::base::Rng;
-use shardlab::sql::spread::JoinStrategy;
-use shardlab::sql::{Cluster, Dialect, Settings, Spread};
+use shardlab::sql::distributed_planner::JoinStrategy;
+use shardlab::sql::{Cluster, DefaultSharding, Dialect, Settings};
 use shardlab_cli::sql::slt;
 use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::{random, reply};
 
 /// Shard counts and sharding schemes, none of which may affect query results.
-fn everywhere(dialect: Dialect) -> Vec<Settings> {
-    let with = |(shards, spread)| Settings { shards, spread, dialect, ..Settings::default() };
-    let keyed = [1, 2, 3, 8].map(|shards| (shards, Spread::Key));
-    let others = [Spread::Ring, Spread::Last, Spread::Range, Spread::List, Spread::Reference]
-        .map(|it| (3, it));
+fn sharding_configs(dialect: Dialect) -> Vec<Settings> {
+    let with = |(shards, sharding)| Settings {
+        shards,
+        default_sharding: sharding,
+        dialect,
+        ..Settings::default()
+    };
+    let keyed = [1, 2, 3, 8].map(|shards| (shards, DefaultSharding::Key));
+    let others = [
+        DefaultSharding::Ring,
+        DefaultSharding::Last,
+        DefaultSharding::Range,
+        DefaultSharding::List,
+        DefaultSharding::Reference,
+    ]
+    .map(|it| (3, it));
     keyed.into_iter().chain(others).map(with).collect()
 }
 
 #[test]
-fn records_come_out_as_they_should() {
-    let folder = place::root().join("tests/golden/sql");
+fn sqllogictest_files_pass() {
+    let folder = paths::root().join("tests/golden/sql");
     let mut count = 0;
-    for path in place::files(&folder) {
-        let text = place::read(&path).expect("the records can be read");
+    for path in paths::files(&folder) {
+        let text = paths::read(&path).expect("the records can be read");
         for (engine, dialect) in [("sqlite", Dialect::Sqlite), ("postgresql", Dialect::Postgres)] {
             let records = slt::parse(&path, &text, engine).expect("the records are well-formed");
             count += records.len();
-            for settings in everywhere(dialect) {
+            for settings in sharding_configs(dialect) {
                 let failures = slt::check(&records, settings);
                 assert!(failures.is_empty(), "{engine}, {settings:?}: {failures:?}");
             }
@@ -39,25 +50,25 @@ fn records_come_out_as_they_should() {
 
 #[test]
 #[ignore = "full tier: needs SQLite"]
-fn sqlite_says_the_same() {
+fn random_queries_match_sqlite() {
     if Oracle::new().is_none() {
         report_skipped("python3 has no SQLite of 3.39 or later");
         return;
     }
-    let mut wrong = 0;
+    let mut mismatches = 0;
     for seed in scale::seeds(2, 1..=8) {
-        let mut questions = random::Questions::new(seed);
+        let mut generator = random::QueryGenerator::new(seed);
         let mut sqlite = Oracle::new().expect("it was there just now");
         let mut clusters: Vec<Cluster> =
-            everywhere(Dialect::Sqlite).into_iter().map(Cluster::new).collect();
-        for statement in questions.tables() {
-            assert_eq!(sqlite.ask(&statement), Ok(Vec::new()), "{statement}");
+            sharding_configs(Dialect::Sqlite).into_iter().map(Cluster::new).collect();
+        for statement in generator.setup_statements() {
+            assert_eq!(sqlite.query(&statement), Ok(Vec::new()), "{statement}");
             for cluster in &mut clusters {
                 assert_eq!(cluster.run(&statement).err(), None, "{statement}");
             }
         }
         // Every forced plan, with indexes to look keys up in.
-        for (at, (word, _)) in JoinStrategy::ALL.iter().enumerate() {
+        for (at, (strategy, _)) in JoinStrategy::ALL.iter().enumerate() {
             let mut forced = clusters[2 + at % 2].clone();
             let scope = if (seed + at as u64).is_multiple_of(2) { "global" } else { "local" };
             for (name, table) in clusters[0].gateway().catalog().tables.iter() {
@@ -68,59 +79,59 @@ fn sqlite_says_the_same() {
                     );
                 }
             }
-            reply(&mut forced, &format!("set join_strategy = {word}"));
+            reply(&mut forced, &format!("set join_strategy = {strategy}"));
             if scope == "local" {
                 reply(&mut forced, "set semi_join = on; set eager_aggregate = on");
             }
             clusters.push(forced);
         }
         for _ in 0..150 {
-            let question = questions.question();
+            let query = generator.next_query();
             let sorted = |mut rows: Vec<String>| {
-                if !question.is_ordered {
+                if !query.is_ordered {
                     rows.sort();
                 }
                 rows
             };
-            let expected = sqlite.ask(&question.sql).map(sorted);
+            let expected = sqlite.query(&query.sql).map(sorted);
             for (at, cluster) in clusters.iter_mut().enumerate() {
-                let replies = cluster.run(&question.sql);
-                let rows = replies.map(|it| sorted(sqlite::said(&it[0].rows)));
-                let rows = rows.map_err(|problem| problem.shown(&question.sql));
+                let replies = cluster.run(&query.sql);
+                let rows = replies.map(|it| sorted(sqlite::format_rows(&it[0].rows)));
+                let rows = rows.map_err(|error| error.render(&query.sql));
                 let settings = cluster.gateway().settings;
                 if rows != expected {
-                    eprintln!("seed {seed}, cluster {at}, {settings:?}: {}", question.sql);
+                    eprintln!("seed {seed}, cluster {at}, {settings:?}: {}", query.sql);
                     eprintln!("ours: {rows:?}\ntheirs: {expected:?}");
-                    wrong += 1;
+                    mismatches += 1;
                     break;
                 }
             }
         }
     }
-    assert_eq!(wrong, 0);
+    assert_eq!(mismatches, 0);
 }
 
 #[test]
 #[ignore = "full tier: needs SQLite"]
-fn global_indexes_follow_changes_as_sqlite_s_own_do() {
+fn global_index_maintenance_matches_sqlite() {
     for seed in scale::seeds(2, 0..=7) {
         let Some(mut sqlite) = Oracle::new() else {
             return report_skipped("python3 has no SQLite");
         };
         let mut ours =
             Cluster::new(Settings { shards: 5, dialect: Dialect::Sqlite, ..Settings::default() });
-        let lags = if seed % 2 == 0 { "" } else { "async" };
+        let index_mode = if seed % 2 == 0 { "" } else { "async" };
         let table = "create table t (id integer primary key, a int, b int)";
-        assert!(sqlite.ask(table).and(sqlite.ask("create unique index a on t (a)")).is_ok());
+        assert!(sqlite.query(table).and(sqlite.query("create unique index a on t (a)")).is_ok());
         reply(
             &mut ours,
             &format!(
-                "{table}; create unique index a on t (a) global; create index b on t (b, a) global {lags}"
+                "{table}; create unique index a on t (a) global; create index b on t (b, a) global {index_mode}"
             ),
         );
         let mut rng = Rng::derive(seed, 16);
         for _ in 0..300 {
-            let [id, a, b] = [30, 30, 5].map(|most| rng.below(most));
+            let [id, a, b] = [30, 30, 5].map(|bound| rng.below(bound));
             let text = match rng.below(14) {
                 0 | 1 => format!("insert into t values ({id}, {a}, {b})"),
                 2 => format!("insert or ignore into t values ({id}, null, {b}), ({a}, {id}, null)"),
@@ -149,11 +160,11 @@ fn global_indexes_follow_changes_as_sqlite_s_own_do() {
                     format!("select * from t where b = {b} order by id")
                 }
             };
-            let said = ours.run(&text).map(|it| sqlite::said(&it[0].rows));
+            let actual = ours.run(&text).map(|it| sqlite::format_rows(&it[0].rows));
             assert_eq!(
-                said.as_ref().ok(),
-                sqlite.ask(&text).ok().as_ref(),
-                "{seed}: {text}: {said:?}"
+                actual.as_ref().ok(),
+                sqlite.query(&text).ok().as_ref(),
+                "{seed}: {text}: {actual:?}"
             );
         }
     }

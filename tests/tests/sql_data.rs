@@ -1,31 +1,31 @@
 //! TPC-H and CSV round trips. DuckDB's TPC-H results are recorded, so checking ours needs no DuckDB.
 
-use harness::place;
+use harness::paths;
 use shardlab::sql::Dialect;
 use shardlab_cli::sql::tpch::{self, Key};
-use shardlab_cli::sql::{exported, import::import};
+use shardlab_cli::sql::{import::import, to_csv};
 use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 const ANSWERS: &str = "tests/golden/tpch.json";
 
-fn answers() -> Vec<Vec<String>> {
-    let text = place::read(&place::root().join(ANSWERS)).expect("the answers are there");
+fn recorded_results() -> Vec<Vec<String>> {
+    let text = paths::read(&paths::root().join(ANSWERS)).expect("the answers are there");
     serde_json::from_str(&text).expect("they are JSON")
 }
 
 #[test]
 #[ignore = "full tier: needs DuckDB"]
-fn duckdb_gives_the_answers_that_are_written_down() {
-    if !tpch::duckdb::is_there() {
+fn recorded_tpch_results_match_duckdb() {
+    if !tpch::duckdb::is_installed() {
         return report_skipped("python3 has no duckdb");
     }
     let theirs =
-        tpch::duckdb::answers(&tpch::generate(0.01).expect("rows")).expect("DuckDB answers");
+        tpch::duckdb::run_queries(&tpch::generate(0.01).expect("rows")).expect("DuckDB answers");
     let theirs: Vec<Vec<String>> = theirs.into_iter().map(|(_, rows)| rows).collect();
-    if round_doubles(&theirs) != round_doubles(&answers()) {
+    if round_doubles(&theirs) != round_doubles(&recorded_results()) {
         let json = serde_json::to_string_pretty(&theirs).expect("strings serialize") + "\n";
-        crate::assert_recorded(&place::root().join(ANSWERS), &json);
+        crate::assert_recorded(&paths::root().join(ANSWERS), &json);
     }
 }
 
@@ -42,8 +42,8 @@ fn round_doubles(answers: &[Vec<String>]) -> Vec<Vec<String>> {
 
 #[test]
 #[ignore = "full tier: generates TPC-H and loads it five times"]
-fn tpch_has_its_answers_at_five_shard_counts() {
-    let (answers, tables) = (answers(), tpch::generate(0.01).expect("rows"));
+fn tpch_matches_recorded_results() {
+    let (answers, tables) = (recorded_results(), tpch::generate(0.01).expect("rows"));
     assert_eq!((tpch::queries().count(), answers.len()), (22, 22));
     for (shards, key) in
         [(1, Key::Order), (2, Key::Part), (3, Key::Customer), (8, Key::Order), (64, Key::Order)]
@@ -58,13 +58,13 @@ fn tpch_has_its_answers_at_five_shard_counts() {
 }
 
 #[test]
-fn a_csv_comes_out_as_it_went_in() {
+fn csv_round_trips() {
     let text =
         "id,zip,price,day,note\n1,01234,1.50,2024-02-29,\"a,\"\"b\"\"\nc\"\n2,99,3,,\"\"\n10,,,,\n";
     let mut cluster = cluster(3, "");
-    assert_eq!(import(&mut cluster, "t", text).map(|it| it.done), Ok("INSERT 3".into()));
+    assert_eq!(import(&mut cluster, "t", text).map(|it| it.command_tag), Ok("INSERT 3".into()));
     assert_eq!(
-        exported(&reply(&mut cluster, "select * from t order by id"), Dialect::Postgres),
+        to_csv(&reply(&mut cluster, "select * from t order by id"), Dialect::Postgres),
         text
     );
     assert_eq!(

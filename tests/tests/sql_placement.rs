@@ -3,15 +3,22 @@
 use harness::postgres::{Client, Server};
 use shardlab::base::Rng;
 use shardlab::sql::Value;
-use shardlab::sql::shard::{Product, Rule};
+use shardlab::sql::shard::{ShardingRule, VendorHash};
 use shardlab::sql::value::Type;
 use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply};
 
 /// The shard that stores each key. Also asserts that a single-shard lookup finds the row.
-fn landed(product: &str, kind: &str, shards: usize, keys: &[impl std::fmt::Display]) -> Vec<usize> {
-    let empty =
-        cluster(shards, &format!("create table t (k {kind}) shard by hash (k) using {product}"));
+fn shards_of(
+    product: &str,
+    sql_type: &str,
+    shards: usize,
+    keys: &[impl std::fmt::Display],
+) -> Vec<usize> {
+    let empty = cluster(
+        shards,
+        &format!("create table t (k {sql_type}) shard by hash (k) using {product}"),
+    );
     let shard = |key| {
         let mut cluster = empty.clone();
         let found = reply(
@@ -30,30 +37,33 @@ fn landed(product: &str, kind: &str, shards: usize, keys: &[impl std::fmt::Displ
 
 #[test]
 fn published_keys_land_on_their_shards() {
-    assert_eq!(landed("citus", "text", 4, &["tomato", "petunia", "rose"]), [2, 1, 2]);
-    assert_eq!(landed("postgres", "bigint", 4, &[1, 2, 3, 4, 5, 6, 12]), [0, 2, 1, 3, 1, 3, 0]);
+    assert_eq!(shards_of("citus", "text", 4, &["tomato", "petunia", "rose"]), [2, 1, 2]);
+    assert_eq!(shards_of("postgres", "bigint", 4, &[1, 2, 3, 4, 5, 6, 12]), [0, 2, 1, 3, 1, 3, 0]);
     assert_eq!(
-        landed("vitess_hash", "int", 256, &[1, 2, 3, 4, 5, 6]),
+        shards_of("vitess_hash", "int", 256, &[1, 2, 3, 4, 5, 6]),
         [0x16, 0x06, 0x4e, 0xd2, 0x70, 0xf0]
     );
-    assert_eq!(landed("vitess_xxhash", "text", 256, &["test1", "test2"]), [0xd0, 0x87]);
-    assert_eq!(landed("vitess_xxhash", "bigint", 256, &[1, -1, i64::MAX]), [0xd4, 0xd8, 0xb3]);
-    assert_eq!(landed("vitess_reverse_bits", "int", 256, &[1, 2, 3, 4]), [0x80, 0x40, 0xc0, 0x20]);
+    assert_eq!(shards_of("vitess_xxhash", "text", 256, &["test1", "test2"]), [0xd0, 0x87]);
+    assert_eq!(shards_of("vitess_xxhash", "bigint", 256, &[1, -1, i64::MAX]), [0xd4, 0xd8, 0xb3]);
+    assert_eq!(
+        shards_of("vitess_reverse_bits", "int", 256, &[1, 2, 3, 4]),
+        [0x80, 0x40, 0xc0, 0x20]
+    );
     let ends = [0x23_i64, 0x24, 0x48, 0x49, 0xda, 0xdb].map(|it| it << 56);
-    assert_eq!(landed("vitess_numeric", "bigint", 7, &ends), [0, 1, 1, 2, 5, 6]);
-    let rule = Rule::Product(Product::VitessHash, Type::BigInt);
+    assert_eq!(shards_of("vitess_numeric", "bigint", 7, &ends), [0, 1, 1, 2, 5, 6]);
+    let rule = ShardingRule::Vendor(VendorHash::VitessHash, Type::BigInt);
     assert_eq!(rule.shard(&[Value::Real(1.0)], 65_536), 0x166b);
 }
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
-fn a_server_hashes_keys_alike() {
+fn hashing_matches_postgres() {
     let server = match Server::start("placement") {
         Ok(server) => server,
-        Err(why) => return report_skipped(format!("PostgreSQL is not available ({why})")),
+        Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };
     let (mut client, mut rng) = (Client::open(&server), Rng::derive(16, 7));
-    let kinds = [
+    let sql_types = [
         ("int", "hashint4(k)"),
         ("bigint", "hashint8(k)"),
         ("text", "hashtext(k)"),
@@ -62,31 +72,41 @@ fn a_server_hashes_keys_alike() {
         ("date", "hashint4(k - date '2000-01-01')"),
         ("timestamp", "timestamp_hash(k)"),
     ];
-    for (kind, hash) in kinds {
-        let key = |at: usize| match kind {
-            "int" => (rng.bits() as i32 >> (at % 32)).to_string(),
-            "bigint" => (rng.bits() as i64 >> (at % 64)).to_string(),
-            "uuid" => format!("{:016X}{:016x}", rng.bits(), rng.bits()),
+    for (sql_type, hash) in sql_types {
+        let key = |at: usize| match sql_type {
+            "int" => (rng.next_u64() as i32 >> (at % 32)).to_string(),
+            "bigint" => (rng.next_u64() as i64 >> (at % 64)).to_string(),
+            "uuid" => format!("{:016X}{:016x}", rng.next_u64(), rng.next_u64()),
             "date" | "timestamp" => format!("{}-03-14 01:02:{:02}", 1950 + at, rng.below(60)),
             _ => (0..at / 2).map(|_| ['a', 'Z', '7', ' ', 'é'][rng.below(5) as usize]).collect(),
         };
         let keys: Vec<String> = (0..100).map(key).collect();
-        let from =
-            format!("unnest(array['{}']::{kind}[]) with ordinality as u(k, n)", keys.join("','"));
-        client.ask(&format!("create table by_{kind} (k {kind}) partition by hash (k);"));
+        let from = format!(
+            "unnest(array['{}']::{sql_type}[]) with ordinality as u(k, n)",
+            keys.join("','")
+        );
+        client.query(&format!("create table by_{sql_type} (k {sql_type}) partition by hash (k);"));
         for shards in [3, 32] {
-            let mut theirs = |is_on: &str| -> Vec<usize> {
-                let said = client.ask(&format!("select s from {from}, generate_series(0, {shards} - 1) s where {is_on} order by n;"));
-                said.iter().map(|it| it.parse().expect(it)).collect()
+            let mut postgres_shards = |predicate: &str| -> Vec<usize> {
+                let rows = client.query(&format!("select s from {from}, generate_series(0, {shards} - 1) s where {predicate} order by n;"));
+                rows.iter().map(|it| it.parse().expect(it)).collect()
             };
             let partition =
-                format!("satisfies_hash_partition('by_{kind}'::regclass, {shards}, s, k)");
-            assert_eq!(landed("postgres", kind, shards, &keys), theirs(&partition), "{kind}");
+                format!("satisfies_hash_partition('by_{sql_type}'::regclass, {shards}, s, k)");
+            assert_eq!(
+                shards_of("postgres", sql_type, shards, &keys),
+                postgres_shards(&partition),
+                "{sql_type}"
+            );
             // The hash function for `bytea` is not callable from SQL.
             if !hash.is_empty() {
                 let slice =
                     format!("s + 1 = width_bucket({hash}, -2147483648, 2147483648, {shards})");
-                assert_eq!(landed("citus", kind, shards, &keys), theirs(&slice), "{kind}");
+                assert_eq!(
+                    shards_of("citus", sql_type, shards, &keys),
+                    postgres_shards(&slice),
+                    "{sql_type}"
+                );
             }
         }
     }

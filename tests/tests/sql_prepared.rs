@@ -3,7 +3,7 @@
 use harness::postgres::{Client, Server};
 use shardlab::base::Rng;
 use shardlab::sql::parse::parse;
-use shardlab::sql::{Cluster, Dialect, Outcome, Progress, Reply};
+use shardlab::sql::{Cluster, Dialect, Progress, Reply, SqlResult};
 use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::{cluster, rows};
@@ -13,7 +13,7 @@ const TABLE: &str =
 
 /// Steps have the form `session statement > result`. `?` polls a blocked statement and `!` expects
 /// an error.
-const PLAYS: [&str; 7] = [
+const SCRIPTS: [&str; 7] = [
     "1 begin; 1 update t set n = 1; 1 prepare transaction 'a'; 1 SUM > 0; 2 update t set n = n + 1 > waits; 1 rollback;
     2 ? > waits; 3 commit prepared 'a'; 2 ?; 1 SUM > 6; 1 commit prepared 'a' > !",
     "1 begin; 1 delete from t; 1 prepare transaction 'a'; 2 begin; 2 insert into t values (4, 4); 2 prepare transaction 'a' > !;
@@ -30,78 +30,85 @@ const PLAYS: [&str; 7] = [
     "1 BEGIN read only; 1 SUM > 0; 2 begin; 2 SET 1; 3 BEGIN read only deferrable; 3 SUM > 0; 1 commit; 2 commit; 3 commit",
 ];
 
-fn steps(play: &str) -> impl Iterator<Item = (usize, String, &str)> {
-    play.split(';').map(str::trim).map(|step| {
-        let (sql, answer) = step[2..].split_once(" > ").unwrap_or((&step[2..], ""));
-        (step[..1].parse().expect("a session"), spelled(sql), answer)
+fn steps(script: &str) -> impl Iterator<Item = (usize, String, &str)> {
+    script.split(';').map(str::trim).map(|step| {
+        let (sql, expected) = step[2..].split_once(" > ").unwrap_or((&step[2..], ""));
+        (step[..1].parse().expect("a session"), expand_macros(sql), expected)
     })
 }
 
-fn spelled(sql: &str) -> String {
+fn expand_macros(sql: &str) -> String {
     sql.replace("SUM", "select sum(n) from t")
         .replace("SET", "update t set n = 1 where id =")
         .replace("BEGIN", "begin isolation level serializable")
 }
 
-fn said(cluster: &mut Cluster, session: usize, sql: &str) -> String {
-    let shown = |reply: Outcome<Reply>| {
+fn execute(cluster: &mut Cluster, session: usize, sql: &str) -> String {
+    let format_reply = |reply: SqlResult<Reply>| {
         reply.map_or("!".into(), |it| {
-            it.rows.iter().map(|row| row[0].shown(Dialect::Postgres)).collect()
+            it.rows.iter().map(|row| row[0].to_text(Dialect::Postgres)).collect()
         })
     };
     if sql == "?" {
-        return cluster.go_on().map_or("waits".into(), |it| shown(it.1));
+        return cluster.resume_next().map_or("waits".into(), |it| format_reply(it.1));
     }
     match cluster.start(session as u32, &parse(sql, Dialect::Postgres).expect(sql)[0].0) {
-        Progress::Done(reply) => shown(reply),
-        Progress::Waits => "waits".into(),
+        Progress::Done(reply) => format_reply(reply),
+        Progress::Blocked => "waits".into(),
     }
 }
 
 #[test]
-fn plays_come_out_as_written() {
-    for (play, shards) in PLAYS.into_iter().flat_map(|it| [(it, 1), (it, 3)]) {
+fn scripts_give_expected_results() {
+    for (script, shards) in SCRIPTS.into_iter().flat_map(|it| [(it, 1), (it, 3)]) {
         let mut cluster = cluster(shards, TABLE);
-        for (session, sql, answer) in steps(play) {
-            assert_eq!(said(&mut cluster, session, &sql), answer, "{session} {sql} in {play}");
+        for (session, sql, expected) in steps(script) {
+            assert_eq!(
+                execute(&mut cluster, session, &sql),
+                expected,
+                "{session} {sql} in {script}"
+            );
         }
-        assert!(cluster.gateway().transactions.is_idle(), "{play}");
+        assert!(cluster.gateway().transactions.is_idle(), "{script}");
     }
 }
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
-fn a_server_plays_them_alike() {
+fn scripts_match_postgres() {
     let server = match Server::start("prepared") {
         Ok(server) => server,
-        Err(why) => return report_skipped(format!("PostgreSQL is not available ({why})")),
+        Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
     };
     let mut clients = [(); 4].map(|()| Client::open(&server));
-    for play in PLAYS {
-        clients[0].ask(&format!("drop table if exists t; {TABLE};"));
-        for (session, sql, answer) in steps(play) {
-            let (client, mut told) = (&mut clients[session], Vec::new());
+    for script in SCRIPTS {
+        clients[0].query(&format!("drop table if exists t; {TABLE};"));
+        for (session, sql, expected) in steps(script) {
+            let (client, mut output) = (&mut clients[session], Vec::new());
             if sql != "?" {
-                client.say(&format!("{sql};"));
+                client.send(&format!("{sql};"));
             }
-            if answer == "waits" {
+            if expected == "waits" {
                 let waits = format!(
                     "select wait_event from pg_stat_activity where pid = {};",
                     client.pid()
                 );
-                let is_seen = |_| {
-                    matches!(&*clients[0].ask(&waits).concat(), "SafeSnapshot" | "transactionid")
+                let is_blocked = |_| {
+                    matches!(&*clients[0].query(&waits).concat(), "SafeSnapshot" | "transactionid")
                 };
-                assert!((0..20_000).any(is_seen), "{sql} in {play}");
+                assert!((0..20_000).any(is_blocked), "{sql} in {script}");
                 continue;
             }
-            assert!(client.hear(&mut told, std::time::Duration::from_secs(20)), "{sql} in {play}");
-            told.retain(|it| !it.starts_with("WARNING"));
-            let told = told.concat();
+            assert!(
+                client.read_response(&mut output, std::time::Duration::from_secs(20)),
+                "{sql} in {script}"
+            );
+            output.retain(|it| !it.starts_with("WARNING"));
+            let output = output.concat();
             assert_eq!(
-                if told.starts_with("ERROR") { "!" } else { &told },
-                answer,
-                "{sql} in {play}"
+                if output.starts_with("ERROR") { "!" } else { &output },
+                expected,
+                "{sql} in {script}"
             );
         }
     }
@@ -110,29 +117,29 @@ fn a_server_plays_them_alike() {
 /// Three transactions each read the row that the next writes. If all read 0 and commit, there is no
 /// serial order.
 #[test]
-fn a_prepared_transaction_always_commits_and_closes_no_circle() {
-    let (table, mut circles) = (cluster(3, TABLE), 0);
+fn prepared_transactions_always_commit_without_cycles() {
+    let (table, mut cycles) = (cluster(3, TABLE), 0);
     let runs = scale::count(300, 1_500);
     for seed in 0..runs {
         let (mut rng, mut cluster) = (Rng::derive(seed, 3), table.clone());
-        let scripts = [1, 2, 3].map(|own| {
+        let scripts = [1, 2, 3].map(|id| {
             let end = if rng.below(4) == 0 {
                 "commit".into()
             } else {
-                format!("prepare transaction '{own}';commit prepared '{own}'")
+                format!("prepare transaction '{id}';commit prepared '{id}'")
             };
-            spelled(&format!("BEGIN;SUM where id = {};SET {own};{end}", own % 3 + 1))
+            expand_macros(&format!("BEGIN;SUM where id = {};SET {id};{end}", id % 3 + 1))
         });
-        let mut left = scripts.each_ref().map(|it| it.rsplit(';').collect::<Vec<_>>());
+        let mut remaining = scripts.each_ref().map(|it| it.rsplit(';').collect::<Vec<_>>());
         let mut zeros = 0;
-        while left.iter().any(|it| !it.is_empty()) {
+        while remaining.iter().any(|it| !it.is_empty()) {
             let at = rng.below(3) as usize;
-            let Some(sql) = left[at].pop() else { continue };
-            let answer = said(&mut cluster, at + 1, sql);
-            zeros += u32::from(answer == "0");
-            if answer == "!" {
+            let Some(sql) = remaining[at].pop() else { continue };
+            let result = execute(&mut cluster, at + 1, sql);
+            zeros += u32::from(result == "0");
+            if result == "!" {
                 assert!(!sql.starts_with("commit prepared"), "seed {seed}");
-                left[at] = vec!["rollback"];
+                remaining[at] = vec!["rollback"];
             }
         }
         let committed = rows(&mut cluster, "select sum(n) from t");
@@ -140,7 +147,7 @@ fn a_prepared_transaction_always_commits_and_closes_no_circle() {
             committed != ["0"] && (zeros < 3 || committed != ["3"]),
             "seed {seed}: {committed:?}"
         );
-        circles += u32::from(zeros == 3);
+        cycles += u32::from(zeros == 3);
     }
-    assert!(u64::from(circles) > runs / 15, "{circles}");
+    assert!(u64::from(cycles) > runs / 15, "{cycles}");
 }

@@ -3,11 +3,11 @@
 
 use clap::ValueEnum;
 use harness::postgres::{Client, Server};
-use shardlab_cli::sql::workload::{Name, Workload, run};
+use shardlab_cli::sql::workload::{WorkloadArgs, WorkloadKind, run};
 use shardlab_testkit::report_skipped;
 
-fn wish(name: Name, scale: u64, transactions: u64) -> Workload {
-    Workload {
+fn workload_config(name: WorkloadKind, scale: u64, transactions: u64) -> WorkloadArgs {
+    WorkloadArgs {
         name,
         shards: 3,
         scale,
@@ -21,10 +21,10 @@ fn wish(name: Name, scale: u64, transactions: u64) -> Workload {
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
-fn a_server_answers_each_statement_alike() {
+fn workloads_match_postgres() {
     match Server::start("workloads") {
         Ok(server) => run_all(Some(Client::open(&server))),
-        Err(why) => report_skipped(format!("PostgreSQL is not available ({why})")),
+        Err(error) => report_skipped(format!("PostgreSQL is not available ({error})")),
     }
 }
 
@@ -35,19 +35,19 @@ fn workloads_pass_their_consistency_checks() {
 
 /// Runs every workload, and compares each result with PostgreSQL's if there is a client.
 fn run_all(mut client: Option<Client>) {
-    for name in Name::value_variants() {
-        client.iter_mut().for_each(|it| drop(it.ask("drop table if exists usertable;")));
-        let costs = run(&wish(*name, 2, 100), &mut |sql, rows| {
+    for name in WorkloadKind::value_variants() {
+        client.iter_mut().for_each(|it| drop(it.query("drop table if exists usertable;")));
+        let costs = run(&workload_config(*name, 2, 100), &mut |sql, rows| {
             let Some(client) = &mut client else { return };
-            let plain: Vec<&str> =
+            let unsharded: Vec<&str> =
                 sql.lines().map(|it| if it.starts_with("  shard by") { ";" } else { it }).collect();
             let ours: Vec<String> = rows.iter().map(|it| it.join("|")).collect();
-            assert_eq!(ours, client.ask(&(plain.join("\n") + ";")), "{sql}");
+            assert_eq!(ours, client.query(&(unsharded.join("\n") + ";")), "{sql}");
         });
         let kinds = match name {
-            Name::Tpcc => 5,
-            Name::Smallbank => 6,
-            Name::YcsbC => 1,
+            WorkloadKind::Tpcc => 5,
+            WorkloadKind::Smallbank => 6,
+            WorkloadKind::YcsbC => 1,
             _ => 2,
         };
         assert_eq!(costs.expect("the workload runs").len(), kinds, "{name:?}");
@@ -55,8 +55,10 @@ fn run_all(mut client: Option<Client>) {
 }
 
 #[test]
-fn a_tenth_of_new_orders_and_a_seventh_of_payments_cross_shards() {
-    for (kind, cost) in run(&wish(Name::Tpcc, 3, 800), &mut |_, _| {}).expect("it runs") {
+fn tpcc_cross_shard_rates_are_as_specified() {
+    for (kind, cost) in
+        run(&workload_config(WorkloadKind::Tpcc, 3, 800), &mut |_, _| {}).expect("it runs")
+    {
         let expected = match kind {
             "new-order" => 6..14,
             "payment" => 11..20,

@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 /// Parameters of a scenario's estimated viewing time.
-const PLAYED: usize = 20;
-const READ: usize = 2;
-const LOOKED: usize = 3;
+const PLAYBACK_SECONDS: usize = 20;
+const WORDS_PER_SECOND: usize = 2;
+const SECONDS_PER_CAPTION: usize = 3;
 
 fn main() -> std::io::Result<()> {
     let folder = Path::new("../../static/scenarios");
@@ -26,11 +26,14 @@ fn main() -> std::io::Result<()> {
         println!("cargo:rerun-if-changed={}", file.display());
         let name = file.file_stem().and_then(|name| name.to_str()).unwrap_or_default();
         let text = std::fs::read_to_string(&file)?;
-        let [title, summary, tags] = ["title", "summary", "tags"].map(|word| field(&text, word));
-        let words = |text: &str| text.split_whitespace().count();
+        let [title, summary, tags] =
+            ["title", "summary", "tags"].map(|keyword| field(&text, keyword));
+        let word_count = |text: &str| text.split_whitespace().count();
         let captions = text.lines().filter_map(|line| line.split_once("say \""));
-        let said = captions.map(|line| words(line.1) / READ + LOOKED).sum::<usize>();
-        let seconds = PLAYED + words(summary) / READ + said;
+        let caption_seconds = captions
+            .map(|line| word_count(line.1) / WORDS_PER_SECOND + SECONDS_PER_CAPTION)
+            .sum::<usize>();
+        let seconds = PLAYBACK_SECONDS + word_count(summary) / WORDS_PER_SECOND + caption_seconds;
         // Writing to a string cannot fail.
         let _ = writeln!(
             headers,
@@ -42,7 +45,7 @@ fn main() -> std::io::Result<()> {
 }
 
 /// The rest of the first line that starts with `keyword`.
-fn field<'t>(text: &'t str, word: &str) -> &'t str {
-    let mut rests = text.lines().filter_map(|line| line.strip_prefix(word));
+fn field<'t>(text: &'t str, keyword: &str) -> &'t str {
+    let mut rests = text.lines().filter_map(|line| line.strip_prefix(keyword));
     rests.find(|rest| rest.starts_with([' ', '\t'])).map(str::trim).unwrap_or_default()
 }

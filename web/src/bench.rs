@@ -1,6 +1,6 @@
 //! Exports for the browser benchmarks and end-to-end tests.
 
-use shardlab::session::{Time, measure};
+use shardlab::session::{Time, benchmark};
 use wasm_bindgen::prelude::*;
 
 use crate::labs::{engines, loaded};
@@ -9,14 +9,14 @@ use crate::labs::{engines, loaded};
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_kernel(nodes: u32, events: u32) -> f64 {
-    measure::ping(nodes, u64::from(events)).0 as f64
+    benchmark::ping(nodes, u64::from(events)).0 as f64
 }
 
 /// Runs a scenario for at least `events` events. Returns the actual number.
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_session(text: &str, events: u32) -> f64 {
-    f64::from(measure::computed(engines(), text, events).event_count())
+    f64::from(benchmark::run_events(engines(), text, events).event_count())
 }
 
 /// Runs four queries over a million orders. Returns the best time of each in milliseconds.
@@ -29,10 +29,11 @@ pub fn bench_sql(rounds: u32) -> Vec<f64> {
 pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
-    let (mut orders, mut least) = (shardlab::sql::measure::Orders::new(1), vec![f64::MAX; 4]);
+    let (mut orders, mut least) =
+        (shardlab::sql::benchmark::OrdersBenchmark::new(1), vec![f64::MAX; 4]);
     for at in 0..4 * rounds as usize {
         let began = now();
-        if orders.ask(at % 4) {
+        if orders.run_query(at % 4) {
             least[at % 4] = least[at % 4].min(now() - began);
         }
     }
@@ -44,11 +45,11 @@ pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
 #[wasm_bindgen]
 #[must_use]
 pub fn bench_seek(text: &str, events: u32, moments: &[f64]) -> Vec<f64> {
-    let mut session = measure::computed(engines(), text, events);
+    let mut session = benchmark::run_events(engines(), text, events);
     let mut result = vec![f64::from(session.event_count()), 0.0];
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
-    let front = session.front().0 as f64;
+    let front = session.frontier_time().0 as f64;
     for share in moments {
         let began = now();
         session.seek(Time((front * share) as u64));

@@ -13,25 +13,23 @@ use shardlab_worker::Request;
 use wasm_bindgen::prelude::*;
 
 /// The start page runs only a ring.
-pub(crate) static START_PAGE: Labs = Labs {
-    engines: Registry::new(&[&shardlab::labs::ring::LAB]),
-    views: &[&shardlab_ui_ring::BENCH],
-};
+pub(crate) static START_PAGE: Labs =
+    Labs { engines: Registry::new(&[&shardlab::labs::ring::LAB]), views: &[&shardlab_ui_ring::UI] };
 
 /// All labs. Stage layers and panels appear in the order of `views`.
 pub static LABS: Labs = Labs {
     engines: shardlab::LABS,
     views: &[
-        &shardlab_ui_placement::BENCH,
-        &shardlab_ui_ring::BENCH,
-        &shardlab_ui_quorum::BENCH,
-        &shardlab_ui_raft::BENCH,
-        &shardlab_ui_ids::BENCH,
-        &shardlab_ui_transactions::BENCH,
-        &shardlab_ui_storage::BENCH,
-        &shardlab_ui_sql::BENCH,
-        &shardlab_ui_shards::BENCH,
-        &shardlab_ui_commit::BENCH,
+        &shardlab_ui_placement::UI,
+        &shardlab_ui_ring::UI,
+        &shardlab_ui_quorum::UI,
+        &shardlab_ui_raft::UI,
+        &shardlab_ui_ids::UI,
+        &shardlab_ui_transactions::UI,
+        &shardlab_ui_storage::UI,
+        &shardlab_ui_sql::UI,
+        &shardlab_ui_shards::UI,
+        &shardlab_ui_commit::UI,
     ],
 };
 

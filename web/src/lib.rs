@@ -17,7 +17,7 @@ pub use labs::LABS;
 pub fn start() {
     std::panic::set_hook(Box::new(|panic| {
         console_error_panic_hook::hook(panic);
-        shell::fall(&panic.to_string());
+        shell::show_crash_screen(&panic.to_string());
     }));
     shardlab_ui::executor::init();
     mount_to_body(Page);

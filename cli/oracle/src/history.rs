@@ -1,8 +1,8 @@
 //! Checks a history file for linearizability and reports in JSON.
 
 use serde_json::{Value, json};
-use shardlab::check::reader::{Format, Wrong};
-use shardlab::check::{Budget, History, Input, Judgement, Verdict};
+use shardlab::check::reader::{Format, HistoryParseError};
+use shardlab::check::{Budget, History, Input, LinearizabilityChecker, Verdict};
 use std::rc::Rc;
 
 /// Names of the supported history formats.
@@ -10,67 +10,75 @@ pub fn kinds() -> impl Iterator<Item = &'static str> {
     Format::ALL.into_iter().map(|(word, _)| word)
 }
 
-const SLICE: u64 = 1_000_000;
+const STEPS_PER_SLICE: u64 = 1_000_000;
 
 /// `budget` limits the search steps; `clock` returns microseconds.
-pub(crate) fn judge(kind: &str, bytes: &[u8], budget: u64, clock: &dyn Fn() -> u64) -> Value {
+pub(crate) fn check_history(
+    kind: &str,
+    bytes: &[u8],
+    budget: u64,
+    clock: &dyn Fn() -> u64,
+) -> Value {
     let Some((_, format)) = Format::ALL.into_iter().find(|(word, _)| *word == kind) else {
         return json!({ "problem": format!("unknown history format `{kind}`") });
     };
     let history = match format.read(bytes) {
         Ok(history) => Rc::new(history),
-        Err(Wrong { line, message }) => return json!({ "problem": message, "line": line }),
+        Err(HistoryParseError { line, message }) => {
+            return json!({ "problem": message, "line": line });
+        }
     };
     let budget = Budget { work: budget, ..Budget::default() };
-    let began = clock();
-    let mut judgement = match Judgement::new(history.clone(), format.object(), budget) {
-        Ok(judgement) => judgement,
-        Err(unjudged) => {
-            let operation = &history.operations[unjudged.0 as usize];
+    let start = clock();
+    let mut checker = match LinearizabilityChecker::new(history.clone(), format.model(), budget) {
+        Ok(checker) => checker,
+        Err(unsupported) => {
+            let operation = &history.operations[unsupported.0 as usize];
             let problem = match operation.input {
                 Input::Transaction(_) => {
                     "use `elle-append` or `elle-register` to check transactions for cycles"
                 }
                 _ => "this history format does not support the operation",
             };
-            return json!({ "problem": problem, "line": operation.called });
+            return json!({ "problem": problem, "line": operation.call_ref });
         }
     };
-    let verdict = judgement.decide();
-    let took = clock() - began;
-    while !judgement.advance(SLICE) {}
-    let (work, places) = judgement.spent();
+    let verdict = checker.decide();
+    let elapsed = clock() - start;
+    while !checker.advance(STEPS_PER_SLICE) {}
+    let (work, states) = checker.spent();
     let mut answer = json!({
         "kind": kind,
         "verdict": verdict.to_string(),
         "operations": history.operations.len(),
-        "keys": judgement.parts().iter().map(|part| part.keys.len()).sum::<usize>(),
-        "microseconds": took,
+        "keys": checker.partitions().iter().map(|part| part.keys.len()).sum::<usize>(),
+        "microseconds": elapsed,
         "work": work,
-        "places": places,
+        "places": states,
     });
     if verdict == Verdict::Unknown {
         answer["undecided"] =
-            json!(judgement.parts().iter().filter(|it| it.order.is_empty()).count());
+            json!(checker.partitions().iter().filter(|it| it.order.is_empty()).count());
     }
-    if let Some(violation) = judgement.violation() {
-        let joined = violation.keys.len() > 1;
-        answer["key"] = json!(history.keys(&violation.keys));
-        answer["culprit"] = told(&history, violation.culprit, joined);
+    if let Some(violation) = checker.violation() {
+        let multi_key = violation.keys.len() > 1;
+        answer["key"] = json!(history.format_keys(&violation.keys));
+        answer["culprit"] = operation_json(&history, violation.culprit, multi_key);
         answer["before"] = json!(violation.order.len());
-        let smallest = violation.smallest.iter().map(|at| told(&history, *at, joined));
+        let smallest =
+            violation.counterexample.iter().map(|at| operation_json(&history, *at, multi_key));
         answer["smallest"] = smallest.collect();
     }
     answer
 }
 
-fn told(history: &History, operation: u32, joined: bool) -> Value {
+fn operation_json(history: &History, operation: u32, multi_key: bool) -> Value {
     let it = &history.operations[operation as usize];
     json!({
-        "line": it.returned,
-        "called": it.called,
-        "returned": it.returned,
-        "client": history.client(operation),
-        "told": if joined { history.told_with_keys(operation) } else { history.told(operation) },
+        "line": it.return_ref,
+        "called": it.call_ref,
+        "returned": it.return_ref,
+        "client": history.client_name(operation),
+        "told": if multi_key { history.format_operation_with_keys(operation) } else { history.format_operation(operation) },
     })
 }

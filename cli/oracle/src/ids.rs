@@ -3,46 +3,46 @@
 use serde_json::{Value, json};
 use shardlab::base::Rng;
 use shardlab::ids::layout::pack;
-use shardlab::ids::{Kind, Maker, Parts, civil, decode, snowflake, ulid, uuid};
+use shardlab::ids::{IdComponents, IdGenerator, IdScheme, civil, decode, snowflake, ulid, uuid};
 
-use crate::Said;
-use crate::vector::{Malformed, Vector, bytes, hex, number};
+use crate::ComputedFields;
+use crate::vector::{TestVector, VectorError, bytes, hex, number};
 
-pub(crate) fn said(vector: &Vector<'_>) -> Result<Said, Malformed> {
+pub(crate) fn evaluate(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let kind = vector.text("kind")?.to_ascii_lowercase();
-    if refused(vector, &kind) {
-        return refusal(vector);
+    if expects_rejection(vector, &kind) {
+        return check_rejection(vector);
     }
     if vector.0.get("prev").is_some() {
-        return following(vector, &kind);
+        return check_successor(vector, &kind);
     }
     if let Some(field) =
         ["prefix", "time_prefix", "time_prefix10"].iter().find(|it| vector.0.get(**it).is_some())
     {
-        let text = ulid::text(u128::from(vector.number("unix_ts_ms")?) << 80);
+        let text = ulid::encode(u128::from(vector.number("unix_ts_ms")?) << 80);
         return Ok(vec![((*field).to_owned(), json!(&text[..10]))]);
     }
     let kind = match kind.as_str() {
-        "uuidv4" | "uuid4" => Kind::Uuid4,
-        "uuidv7" | "uuid7" => Kind::Uuid7,
-        it if it.starts_with("ulid") => Kind::Ulid,
-        it if it.starts_with("instagram") => Kind::Instagram,
-        it if it.starts_with("discord") => Kind::Discord,
+        "uuidv4" | "uuid4" => IdScheme::Uuid4,
+        "uuidv7" | "uuid7" => IdScheme::Uuid7,
+        it if it.starts_with("ulid") => IdScheme::Ulid,
+        it if it.starts_with("instagram") => IdScheme::Instagram,
+        it if it.starts_with("discord") => IdScheme::Discord,
         it if it.starts_with("snowflake") => match vector.number("epoch_ms") {
-            Ok(snowflake::DISCORD_EPOCH) => Kind::Discord,
-            _ => Kind::Snowflake,
+            Ok(snowflake::DISCORD_EPOCH) => IdScheme::Discord,
+            _ => IdScheme::Snowflake,
         },
-        "composite" | "pinterest" => Kind::Composite,
-        it => return Err(Malformed::UnknownIdKind(it.into())),
+        "composite" | "pinterest" => IdScheme::Composite,
+        it => return Err(VectorError::UnknownIdKind(it.into())),
     };
     match id(vector, kind)? {
-        Some(id) => facts(vector, kind, id),
-        None => Err(Malformed::MissingId),
+        Some(id) => decoded_fields(vector, kind, id),
+        None => Err(VectorError::MissingId),
     }
 }
 
-fn refused(vector: &Vector<'_>, kind: &str) -> bool {
-    let says = |field: &str, words: &[&str]| {
+fn expects_rejection(vector: &TestVector<'_>, kind: &str) -> bool {
+    let mentions = |field: &str, words: &[&str]| {
         let value = vector.0[field].as_str().unwrap_or_default().to_ascii_lowercase();
         words.iter().any(|word| value.contains(word))
     };
@@ -52,81 +52,87 @@ fn refused(vector: &Vector<'_>, kind: &str) -> bool {
         || empty("bytes_hex")
         || empty("unix_ts_ms")
         || vector.0.get("prev").is_none()
-            && (["expect", "expected", "result", "error"].iter().any(|it| says(it, &wrong))
+            && (["expect", "expected", "result", "error"].iter().any(|it| mentions(it, &wrong))
                 || wrong.iter().any(|word| kind.contains(word))
                 || vector.0.get("error").is_some())
 }
 
-fn refusal(vector: &Vector<'_>) -> Result<Said, Malformed> {
+fn check_rejection(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let field =
         ["ulid", "uuid", "id", "text", "input"].into_iter().find(|it| vector.0.get(*it).is_some());
-    let field = field.ok_or(Malformed::MissingId)?;
+    let field = field.ok_or(VectorError::MissingId)?;
     // Echoing the input makes the comparison succeed.
-    let ours = match decode(vector.text(field)?) {
+    let actual = match decode(vector.text(field)?) {
         Err(_) => vector.0[field].clone(),
         Ok(_) => json!("an id"),
     };
-    Ok(vec![(field.to_owned(), ours)])
+    Ok(vec![(field.to_owned(), actual)])
 }
 
 /// Computes the next ULID within the same millisecond.
-fn following(vector: &Vector<'_>, kind: &str) -> Result<Said, Malformed> {
+fn check_successor(vector: &TestVector<'_>, kind: &str) -> Result<ComputedFields, VectorError> {
     if !kind.starts_with("ulid") {
-        return Err(Malformed::UnknownIdKind(kind.into()));
+        return Err(VectorError::UnknownIdKind(kind.into()));
     }
-    let last = ulid::parse(vector.text("prev")?).map_err(|_| Malformed::field("prev", "a ULID"))?;
-    let time = Kind::Ulid.parts(last).time;
-    let next = Maker::after(Kind::Ulid, last).make(time, &mut Rng::derive(1, 1));
+    let last =
+        ulid::parse(vector.text("prev")?).map_err(|_| VectorError::field("prev", "a ULID"))?;
+    let time = IdScheme::Ulid.parts(last).time;
+    let next =
+        IdGenerator::resume_after(IdScheme::Ulid, last).generate(time, &mut Rng::derive(1, 1));
     let refused = Value::Null;
-    let theirs = &vector.0["next"];
-    let ours = match next {
-        Ok(id) => json!(ulid::text(id)),
+    let expected = &vector.0["next"];
+    let actual = match next {
+        Ok(id) => json!(ulid::encode(id)),
         // Vectors denote overflow in various ways; accept anything that is not a ULID.
-        Err(_) if theirs.as_str().is_none_or(|text| text.len() != 26) => theirs.clone(),
+        Err(_) if expected.as_str().is_none_or(|text| text.len() != 26) => expected.clone(),
         Err(_) => refused,
     };
-    let mut said = vec![("next".to_owned(), ours)];
+    let mut fields = vec![("next".to_owned(), actual)];
     if next.is_err() && vector.0.get("next").is_none() {
-        said = vec![("prev".to_owned(), vector.0["prev"].clone())];
+        fields = vec![("prev".to_owned(), vector.0["prev"].clone())];
     }
-    Ok(said)
+    Ok(fields)
 }
 
-fn id(vector: &Vector<'_>, kind: Kind) -> Result<Option<u128>, Malformed> {
+fn id(vector: &TestVector<'_>, kind: IdScheme) -> Result<Option<u128>, VectorError> {
     let has = |field: &str| vector.0.get(field).is_some();
     Ok(match kind {
-        Kind::Uuid4 | Kind::Uuid7 if has("uuid") => uuid::parse(vector.text("uuid")?),
-        Kind::Ulid if has("ulid") => ulid::parse(vector.text("ulid")?).ok(),
+        IdScheme::Uuid4 | IdScheme::Uuid7 if has("uuid") => uuid::parse(vector.text("uuid")?),
+        IdScheme::Ulid if has("ulid") => ulid::parse(vector.text("ulid")?).ok(),
         _ if has("id") => Some(u128::from(vector.number("id")?)),
         _ => None,
     })
 }
 
-fn facts(vector: &Vector<'_>, kind: Kind, id: u128) -> Result<Said, Malformed> {
+fn decoded_fields(
+    vector: &TestVector<'_>,
+    kind: IdScheme,
+    id: u128,
+) -> Result<ComputedFields, VectorError> {
     let parts = kind.parts(id);
     let number_or = |field: &str, other: u64| number(&vector.0[field]).unwrap_or(other);
     // A custom epoch shifts the timestamp but does not change the bits.
     let epoch = number_or("epoch_ms", kind.epoch().unwrap_or(0));
-    let made_at = epoch + parts.time;
+    let timestamp_ms = epoch + parts.time;
     // Re-encoding must yield the same ID. Prefer the vector's fields to the decoded ones.
-    let given = Parts {
+    let given = IdComponents {
         time: match (number(&vector.0["unix_ts_ms"]), number(&vector.0["ms_since_epoch"])) {
             (_, Some(since)) => since,
-            (Some(at), None) => at.checked_sub(epoch).ok_or(Malformed::BeforeEpoch)?,
+            (Some(at), None) => at.checked_sub(epoch).ok_or(VectorError::BeforeEpoch)?,
             (None, None) => parts.time,
         },
         random: match (kind, vector.0.get("random_bytes_hex")) {
-            (Kind::Uuid4, Some(_)) => chance(&vector.bytes("random_bytes_hex")?)?,
+            (IdScheme::Uuid4, Some(_)) => uuid4_random_bits(&vector.bytes("random_bytes_hex")?)?,
             _ => parts.random,
         },
         ..parts
     };
-    let text = kind.text(pack(kind.fields(), given));
-    let mut said = vec![
+    let text = kind.format(pack(kind.fields(), given));
+    let mut fields = vec![
         ("uuid".to_owned(), json!(text)),
         ("ulid".to_owned(), json!(text)),
         ("id".to_owned(), json!(text)),
-        ("unix_ts_ms".to_owned(), json!(made_at)),
+        ("unix_ts_ms".to_owned(), json!(timestamp_ms)),
         ("ms_since_epoch".to_owned(), json!(parts.time)),
         ("bytes_hex".to_owned(), json!(hex(&id.to_be_bytes()))),
         ("rand_a".to_owned(), json!(format!("{:03x}", parts.random >> 62))),
@@ -141,44 +147,45 @@ fn facts(vector: &Vector<'_>, kind: Kind, id: u128) -> Result<Said, Malformed> {
         ("shard13".to_owned(), json!(parts.node)),
     ];
     for field in ["unix_s", "unix_ts_s", "unix_seconds", "taken_at", "known_second"] {
-        said.push((field.to_owned(), json!(made_at / 1_000)));
+        fields.push((field.to_owned(), json!(timestamp_ms / 1_000)));
     }
     if let (Some(user), Some(shards @ 1..)) =
         (number(&vector.0["user_id"]), number(&vector.0["logical_shards"]))
     {
-        said.push(("shard".to_owned(), json!(user % shards)));
+        fields.push(("shard".to_owned(), json!(user % shards)));
     }
-    if let (Some(count), true) = (number(&vector.0["seq"]), kind == Kind::Instagram) {
-        said.push(("seq_mod_1024".to_owned(), json!(count % 1_024)));
+    if let (Some(count), true) = (number(&vector.0["seq"]), kind == IdScheme::Instagram) {
+        fields.push(("seq_mod_1024".to_owned(), json!(count % 1_024)));
         let same = count % 1_024 == parts.sequence;
-        said.push(("seq".to_owned(), json!(if same { count } else { parts.sequence })));
+        fields.push(("seq".to_owned(), json!(if same { count } else { parts.sequence })));
     }
-    dates(vector, made_at, &mut said);
+    check_dates(vector, timestamp_ms, &mut fields);
     // Format detection must recognize the ID.
-    let told = decode(&kind.text(id)).map_err(|why| Malformed::Undecodable(why.sentence()))?;
-    if !told.iter().any(|reading| reading.kind == Some(kind)) {
-        said.push(("kind".to_owned(), json!("not recognised")));
+    let readings =
+        decode(&kind.format(id)).map_err(|why| VectorError::Undecodable(why.message()))?;
+    if !readings.iter().any(|reading| reading.kind == Some(kind)) {
+        fields.push(("kind".to_owned(), json!("not recognised")));
     }
-    Ok(said)
+    Ok(fields)
 }
 
 /// Compares each ISO 8601 field with the ID's timestamp, at the field's precision.
-fn dates(vector: &Vector<'_>, made_at: u64, said: &mut Said) {
-    let ours = civil::text(made_at);
-    for (field, theirs) in vector.0.as_object().into_iter().flatten() {
-        let Some(theirs) = theirs.as_str() else { continue };
-        let bytes = theirs.as_bytes();
+fn check_dates(vector: &TestVector<'_>, timestamp_ms: u64, fields: &mut ComputedFields) {
+    let actual = civil::format_timestamp(timestamp_ms);
+    for (field, expected) in vector.0.as_object().into_iter().flatten() {
+        let Some(expected) = expected.as_str() else { continue };
+        let bytes = expected.as_bytes();
         if bytes.len() >= 19 && bytes[4] == b'-' && bytes[10] == b'T' && bytes[13] == b':' {
-            let digits = theirs.trim_end_matches('Z');
-            let same = ours.starts_with(digits);
-            said.push((field.clone(), json!(if same { theirs } else { &ours })));
+            let digits = expected.trim_end_matches('Z');
+            let same = actual.starts_with(digits);
+            fields.push((field.clone(), json!(if same { expected } else { &actual })));
         }
     }
 }
 
 /// Drops the version and variant bits from 16 bytes, leaving 122 random bits.
-fn chance(from: &[u8]) -> Result<u128, Malformed> {
-    let all = <[u8; 16]>::try_from(from).map_err(|_| Malformed::RandomLength(from.len()))?;
+fn uuid4_random_bits(from: &[u8]) -> Result<u128, VectorError> {
+    let all = <[u8; 16]>::try_from(from).map_err(|_| VectorError::RandomLength(from.len()))?;
     let all = u128::from_be_bytes(all);
     debug_assert!(bytes(&hex(from)).is_some(), "what is written is read");
     Ok(all >> 80 << 74 | (all >> 64 & 0xfff) << 62 | all & ((1 << 62) - 1))

@@ -7,22 +7,22 @@
 mod hash;
 mod history;
 mod ids;
-mod place;
+mod placement;
 mod vector;
 
 pub use history::kinds;
 use serde_json::Value;
-use vector::{Malformed, Vector};
+use vector::{TestVector, VectorError};
 
 /// Field names and the values that the engine computes for them.
-pub(crate) type Said = Vec<(String, Value)>;
+pub(crate) type ComputedFields = Vec<(String, Value)>;
 
 /// Checks one test vector; see the crate documentation for the protocol.
 #[must_use]
 #[cfg_attr(target_arch = "wasm32", wasm_bindgen::prelude::wasm_bindgen)]
 pub fn answer(question: &str) -> String {
     match serde_json::from_str::<Value>(question) {
-        Ok(question) => answer_to(&question["header"], &question["vector"]),
+        Ok(question) => check_vector(&question["header"], &question["vector"]),
         Err(problem) => format!("unknown: invalid request: {problem}"),
     }
 }
@@ -31,9 +31,9 @@ pub fn answer(question: &str) -> String {
 #[cfg(not(target_arch = "wasm32"))]
 #[must_use]
 pub fn judge(kind: &str, bytes: &[u8], budget: u64) -> String {
-    let began = std::time::Instant::now();
-    let clock = || began.elapsed().as_micros() as u64;
-    history::judge(kind, bytes, budget, &clock).to_string()
+    let start = std::time::Instant::now();
+    let clock = || start.elapsed().as_micros() as u64;
+    history::check_history(kind, bytes, budget, &clock).to_string()
 }
 
 /// Like the native version, but reports zero elapsed time.
@@ -41,51 +41,51 @@ pub fn judge(kind: &str, bytes: &[u8], budget: u64) -> String {
 #[must_use]
 #[wasm_bindgen::prelude::wasm_bindgen]
 pub fn judge(kind: &str, bytes: &[u8], budget: u64) -> String {
-    history::judge(kind, bytes, budget, &|| 0).to_string()
+    history::check_history(kind, bytes, budget, &|| 0).to_string()
 }
 
-fn answer_to(header: &Value, vector: &Value) -> String {
-    let said = match said(header, &Vector(vector)) {
-        Ok(said) => said,
+fn check_vector(header: &Value, vector: &Value) -> String {
+    let computed = match evaluate(header, &TestVector(vector)) {
+        Ok(computed) => computed,
         Err(problem) => return format!("unknown: {problem}"),
     };
-    let mut agreed = 0;
-    for (field, ours) in said {
-        let Some(theirs) = vector.get(&field).or_else(|| header.get(&field)) else { continue };
-        if plain(theirs) != plain(&ours) {
-            return format!("differs in {field}: expected {theirs}, found {ours}");
+    let mut matched = 0;
+    for (field, actual) in computed {
+        let Some(expected) = vector.get(&field).or_else(|| header.get(&field)) else { continue };
+        if normalize(expected) != normalize(&actual) {
+            return format!("differs in {field}: expected {expected}, found {actual}");
         }
-        agreed += 1;
+        matched += 1;
     }
-    if agreed == 0 { "unknown: no fields to check".to_owned() } else { format!("ok {agreed}") }
+    if matched == 0 { "unknown: no fields to check".to_owned() } else { format!("ok {matched}") }
 }
 
 /// Makes comparison ignore case and the quoting of numbers.
-fn plain(value: &Value) -> String {
+fn normalize(value: &Value) -> String {
     match value {
         Value::String(text) => text.to_ascii_lowercase(),
         other => other.to_string().replace('"', ""),
     }
 }
 
-fn said(header: &Value, vector: &Vector<'_>) -> Result<Said, Malformed> {
+fn evaluate(header: &Value, vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     if vector.0.is_null() {
         return hash::header(header);
     }
     let has = |field: &str| vector.0.get(field).is_some();
     match () {
-        () if has("kind") => ids::said(vector),
+        () if has("kind") => ids::evaluate(vector),
         () if has("root") => hash::merkle(vector),
-        () if has("servers") => place::ketama(vector),
-        () if has("offset_skip") => place::maglev(vector),
-        () if has("buckets") => place::jump(vector),
-        () if has("slot") => place::redis(vector),
+        () if has("servers") => placement::ketama(vector),
+        () if has("offset_skip") => placement::maglev(vector),
+        () if has("buckets") => placement::jump(vector),
+        () if has("slot") => placement::redis(vector),
         () if has("algo") => hash::xxhash(vector),
         () if has("sip24") || has("sip13") => hash::siphash(vector),
         () if has("h1") || has("h2") => hash::murmur3(vector),
         () if has("fnv1a32") || has("fnv1a64") => hash::fnv(vector),
         () if has("md5") || has("mod_2_32") => hash::md5_ring(vector),
         () if has("token") => hash::token(header, vector),
-        () => Err(Malformed::UnknownFields),
+        () => Err(VectorError::UnknownFields),
     }
 }

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 /// A vector cannot be evaluated.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Malformed {
+pub(crate) enum VectorError {
     #[error("`{field}`: expected {expected}")]
     Field { field: String, expected: &'static str },
     #[error("the fields match no known kind of vector")]
@@ -23,34 +23,34 @@ pub(crate) enum Malformed {
     Undecodable(&'static str),
 }
 
-impl Malformed {
+impl VectorError {
     pub(crate) fn field(field: &str, expected: &'static str) -> Self {
         Self::Field { field: field.into(), expected }
     }
 }
 
-pub(crate) struct Vector<'v>(pub(crate) &'v Value);
+pub(crate) struct TestVector<'v>(pub(crate) &'v Value);
 
-impl Vector<'_> {
-    pub(crate) fn text(&self, field: &str) -> Result<&str, Malformed> {
-        self.0[field].as_str().ok_or_else(|| Malformed::field(field, "a string"))
+impl TestVector<'_> {
+    pub(crate) fn text(&self, field: &str) -> Result<&str, VectorError> {
+        self.0[field].as_str().ok_or_else(|| VectorError::field(field, "a string"))
     }
 
-    pub(crate) fn number(&self, field: &str) -> Result<u64, Malformed> {
-        number(&self.0[field]).ok_or_else(|| Malformed::field(field, "a whole number"))
+    pub(crate) fn number(&self, field: &str) -> Result<u64, VectorError> {
+        number(&self.0[field]).ok_or_else(|| VectorError::field(field, "a whole number"))
     }
 
-    pub(crate) fn list(&self, field: &str) -> Result<&Vec<Value>, Malformed> {
-        self.0[field].as_array().ok_or_else(|| Malformed::field(field, "an array"))
+    pub(crate) fn list(&self, field: &str) -> Result<&Vec<Value>, VectorError> {
+        self.0[field].as_array().ok_or_else(|| VectorError::field(field, "an array"))
     }
 
     /// Decodes a hex field.
-    pub(crate) fn bytes(&self, field: &str) -> Result<Vec<u8>, Malformed> {
-        bytes(self.text(field)?).ok_or_else(|| Malformed::field(field, "hexadecimal digits"))
+    pub(crate) fn bytes(&self, field: &str) -> Result<Vec<u8>, VectorError> {
+        bytes(self.text(field)?).ok_or_else(|| VectorError::field(field, "hexadecimal digits"))
     }
 
     /// The hash input, under any of its known field names.
-    pub(crate) fn input(&self) -> Result<Vec<u8>, Malformed> {
+    pub(crate) fn input(&self) -> Result<Vec<u8>, VectorError> {
         for field in ["input_hex", "key_hex", "bytes_hex"] {
             // Order matters: SipHash vectors have both an input and a key.
             if self.0.get(field).is_some() {

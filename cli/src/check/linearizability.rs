@@ -7,16 +7,16 @@ use serde_json::{Value, json};
 use super::CheckError;
 
 #[derive(Debug, Clone)]
-pub struct Told {
+pub struct LinearizabilityReport {
     /// `None` if the verdict is unknown.
     pub linearizable: Option<bool>,
     /// The checker's output, plus the file name.
     pub json: Value,
 }
 
-impl Told {
+impl LinearizabilityReport {
     /// Parses the output of `oracle::judge`.
-    pub fn of(file: &str, answer: &str) -> Result<Self, CheckError> {
+    pub fn parse(file: &str, answer: &str) -> Result<Self, CheckError> {
         let mut json: Value = serde_json::from_str(answer)
             .map_err(|source| CheckError::InvalidVerdict { file: file.into(), source })?;
         if let Some(problem) = json["problem"].as_str() {
@@ -37,22 +37,23 @@ impl Told {
 
     /// One summary line, followed by a minimal counterexample if `explain` is set.
     #[must_use]
-    pub fn shown(&self, why: bool) -> String {
+    pub fn render(&self, explain: bool) -> String {
         let number = |field: &str| self.json[field].as_u64().unwrap_or_default();
         let file = self.json["file"].as_str().unwrap_or_default();
         let verdict = self.json["verdict"].as_str().unwrap_or_default();
-        let took = std::time::Duration::from_micros(number("microseconds"));
+        let elapsed = std::time::Duration::from_micros(number("microseconds"));
         let mut text = format!(
             "{file:<44} {verdict:<17} {:>6} operations {:>10}",
             number("operations"),
-            brief(took)
+            format_duration(elapsed)
         );
         if let Some(line) = self.json["culprit"]["line"].as_u64() {
-            let told = self.json["culprit"]["told"].as_str().unwrap_or_default();
-            let _ = write!(text, "   line {line}: {told} fits no order");
+            let description = self.json["culprit"]["told"].as_str().unwrap_or_default();
+            let _ = write!(text, "   line {line}: {description} fits no order");
         }
         text.push('\n');
-        for operation in self.json["smallest"].as_array().into_iter().flatten().filter(|_| why) {
+        for operation in self.json["smallest"].as_array().into_iter().flatten().filter(|_| explain)
+        {
             let field = |name: &str| operation[name].as_str().unwrap_or_default();
             let lines = format!("{}..{}", operation["called"], operation["returned"]);
             let _ = writeln!(text, "    {lines:>14}  {:<8} {}", field("client"), field("told"));
@@ -61,8 +62,8 @@ impl Told {
     }
 }
 
-fn brief(span: std::time::Duration) -> String {
-    match span.as_micros() {
+fn format_duration(duration: std::time::Duration) -> String {
+    match duration.as_micros() {
         micros @ 0..1_000 => format!("{micros} µs"),
         micros @ 1_000..1_000_000 => format!("{:.1} ms", micros as f64 / 1e3),
         micros => format!("{:.2} s", micros as f64 / 1e6),

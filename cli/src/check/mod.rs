@@ -5,7 +5,7 @@ mod linearizability;
 
 use std::path::PathBuf;
 
-pub use linearizability::Told;
+pub use linearizability::LinearizabilityReport;
 
 use clap::builder::PossibleValuesParser;
 use shardlab::check::isolation::LEVELS;
@@ -50,7 +50,7 @@ For example, in the jepsen format:
 /// Arguments of `shardlab check`.
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_long_help = FORMATS, after_help = "See `shardlab check --help` for the file formats.")]
-pub struct Check {
+pub struct CheckArgs {
     /// File format.
     #[arg(value_parser = formats())]
     kind: String,
@@ -75,22 +75,26 @@ pub struct Check {
 }
 
 fn formats() -> PossibleValuesParser {
-    PossibleValuesParser::new(oracle::kinds().chain(elle::KINDS.map(|(kind, _)| kind)))
+    PossibleValuesParser::new(oracle::kinds().chain(elle::FORMATS.map(|(kind, _)| kind)))
 }
 
 /// Returns whether every history has the expected verdict. An unknown verdict counts as a failure.
-pub fn check(args: &Check) -> Result<bool, BatchError<CheckError>> {
+pub fn check(args: &CheckArgs) -> Result<bool, BatchError<CheckError>> {
     let expected = args.expect.as_deref() != Some("no");
     check_all(&args.files, |file| {
         let (name, bytes) = (file.display().to_string(), fs::read_bytes(file)?);
-        let (verdict, text, json) = match elle::KINDS.iter().find(|(kind, _)| *kind == args.kind) {
+        let (verdict, text, json) = match elle::FORMATS.iter().find(|(kind, _)| *kind == args.kind)
+        {
             Some((_, list)) => {
-                let report = elle::judged(name, &bytes, *list)?;
-                (report.allows(&args.level), report.shown(args.why), report.json())
+                let report = elle::check_history(name, &bytes, *list)?;
+                (report.allows(&args.level), report.render(args.why), report.json())
             }
             None => {
-                let report = Told::of(&name, &oracle::judge(&args.kind, &bytes, args.budget))?;
-                (report.linearizable, report.shown(args.why), report.json)
+                let report = LinearizabilityReport::parse(
+                    &name,
+                    &oracle::judge(&args.kind, &bytes, args.budget),
+                )?;
+                (report.linearizable, report.render(args.why), report.json)
             }
         };
         if args.json {
@@ -107,12 +111,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_batch_in_the_help_is_read_and_judged() {
+    fn help_example_is_valid() {
         let batch = include_str!("batch.jsonl");
         let linearizable = |text: &str| {
             let budget = shardlab::check::Budget::default().work;
             let answer = oracle::judge("jepsen", text.as_bytes(), budget);
-            Told::of("batch", &answer).unwrap().linearizable
+            LinearizabilityReport::parse("batch", &answer).unwrap().linearizable
         };
         assert_eq!(linearizable(batch), Some(true));
         let half = batch.replace(r#"["get", "y", 1]"#, r#"["get", "y", null]"#);

@@ -7,17 +7,17 @@ use std::path::Path;
 
 use shardlab::LABS;
 use shardlab::labs::transactions::Process;
-use shardlab::labs::transactions::fact::{DatabaseFact, database};
-use shardlab::labs::transactions::hermitage::{ANOMALIES, cell, reason};
-use shardlab::labs::transactions::level::{BOOKS, LEVELS};
+use shardlab::labs::transactions::fact::{DatabaseView, database};
+use shardlab::labs::transactions::hermitage::{ANOMALIES, cell, known_difference};
+use shardlab::labs::transactions::level::{LEVELS, PRODUCTS};
 use shardlab::session::Session;
 
 use super::{IsolationError, listing};
 use crate::fs;
-use crate::scenario::report::aligned;
+use crate::scenario::report::format_table;
 
 /// Hermitage's product names and the corresponding scenario keywords.
-const PRODUCTS: [(&str, &str); 8] = [
+const LISTING_FILES: [(&str, &str); 8] = [
     ("PostgreSQL", "postgres"),
     ("MySQL/InnoDB", "mysql"),
     ("Oracle DB", "oracle"),
@@ -30,62 +30,63 @@ const PRODUCTS: [(&str, &str); 8] = [
 
 /// Returns the final database state, or `None` if the scenario is invalid.
 #[must_use]
-pub fn played(text: &str) -> Option<DatabaseFact> {
+pub fn run_scenario(text: &str) -> Option<DatabaseView> {
     let mut session = Session::open(LABS, text);
     while !session.compute(100_000) {}
     session.seek(session.end());
-    let fact = session.views::<Process>().find_map(database);
-    fact.filter(|_| session.diagnostics().is_empty())
+    let view = session.views::<Process>().find_map(database);
+    view.filter(|_| session.diagnostics().is_empty())
 }
 
-fn published(table: &str, book: &str, level: &str) -> Option<Vec<String>> {
-    let (product, _) = PRODUCTS.iter().find(|(_, own)| *own == book)?;
-    let mut of = "";
+fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
+    let (product, _) = LISTING_FILES.iter().find(|(_, actual)| *actual == dbms)?;
+    let mut current_product = "";
     table.lines().filter(|line| line.starts_with("| ")).find_map(|line| {
         let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
         let [name, called, _, marks @ ..] = cells.as_slice() else { return None };
-        of = if name.is_empty() { of } else { name };
+        current_product = if name.is_empty() { current_product } else { name };
         let (_, rest) = called.split_once('"')?;
         let (word, rest) = rest.split_once('"')?;
-        let each = if rest.contains("(snapshot)") { "-snapshot" } else { "" };
-        let known = of == *product
-            && format!("{}{each}", word.trim_end_matches(" isolation").replace(' ', "-")) == level;
+        let suffix = if rest.contains("(snapshot)") { "-snapshot" } else { "" };
+        let expected = current_product == *product
+            && format!("{}{suffix}", word.trim_end_matches(" isolation").replace(' ', "-"))
+                == level;
         // `R/O` means prevented only in read-only transactions.
         let mark =
             |mark: &&str| if *mark == "R/O" { "some".to_owned() } else { (*mark).to_owned() };
-        known.then(|| marks.iter().map(mark).collect())
+        expected.then(|| marks.iter().map(mark).collect())
     })
 }
 
 /// A difference from what was published, and its reason if that is known.
 type Difference = (String, Option<&'static str>);
 
-fn table(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
-    let head = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
-    let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![head], 0);
-    for (book, level, (word, _)) in LEVELS {
-        let known = published(readme, book.word(), word).unwrap_or_default();
-        let mut line = vec![book.word().to_owned(), (*word).to_owned()];
+fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
+    let header = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
+    let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![header], 0);
+    for (dbms, level, (word, _)) in LEVELS {
+        let expected = published_row(readme, dbms.keyword(), word).unwrap_or_default();
+        let mut line = vec![dbms.keyword().to_owned(), (*word).to_owned()];
         for (column, anomaly) in ANOMALIES.into_iter().enumerate() {
-            let name = format!("{} {word} {anomaly}", book.word());
-            let own = cell(*level, column, played)
+            let name = format!("{} {word} {anomaly}", dbms.keyword());
+            let actual = cell(*level, column, run_scenario)
                 .ok_or_else(|| IsolationError::InvalidCase(name.clone()))?;
-            let known = known.get(column).map(String::as_str);
-            compared += usize::from(known.is_some());
-            if known.is_some() && known != own.published {
+            let expected = expected.get(column).map(String::as_str);
+            compared += usize::from(expected.is_some());
+            if expected.is_some() && expected != actual.published {
                 differences.push((format!("{name}: the page quotes another mark"), None));
             }
-            line.push(match known.filter(|known| *known != own.mark.sign()) {
-                Some(known) => {
-                    differences.push((name, reason(*level, anomaly)));
-                    format!("{} ({known})", own.mark.sign())
+            line.push(match expected.filter(|expected| *expected != actual.mark.symbol()) {
+                Some(expected) => {
+                    differences.push((name, known_difference(*level, anomaly)));
+                    format!("{} ({expected})", actual.mark.symbol())
                 }
-                None => own.mark.sign().to_owned(),
+                None => actual.mark.symbol().to_owned(),
             });
         }
         lines.push(line);
     }
-    print!("{}", aligned(&lines));
+    print!("{}", format_table(&lines));
     println!("  ✓ prevented, — not prevented, some: prevented only in some interleavings");
     println!(
         "  {} of {compared} cells differ from what was published, which stands in brackets",
@@ -97,17 +98,17 @@ fn table(readme: &str, differences: &mut Vec<Difference>) -> Result<(), Isolatio
 /// Runs a Hermitage checkout. Returns whether every difference has a known explanation.
 pub fn isolation(folder: &Path) -> Result<bool, IsolationError> {
     let mut differences = Vec::new();
-    table(&fs::read(&folder.join("README.md"))?, &mut differences)?;
-    for (book, (word, _)) in BOOKS {
+    print_matrix(&fs::read(&folder.join("README.md"))?, &mut differences)?;
+    for (dbms, (word, _)) in PRODUCTS {
         let file = folder.join(word).with_extension("md");
         if !file.exists() {
             continue;
         }
         let located = |source| IsolationError::Listing { path: file.clone(), source };
-        let listings = listing::read(&fs::read(&file)?, *book).map_err(located)?;
+        let listings = listing::read(&fs::read(&file)?, *dbms).map_err(located)?;
         let before = differences.len();
         for listing in &listings {
-            if let Some((line, what)) = listing.difference().map_err(located)? {
+            if let Some((line, what)) = listing.first_difference().map_err(located)? {
                 differences.push((format!("{word}.md:{line}: {what}"), listing.reason(&what)));
             }
         }
@@ -124,10 +125,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_row_of_the_table_is_found() {
+    fn finds_published_row() {
         let table = "| DBMS | level | actual | G0 |\n| MS SQL Server | \"read committed\" (locking) ★ | x | ✓ |\n\
             |    | \"read committed\" (snapshot) | x | R/O |\n";
-        let find = |level| published(table, "sqlserver", level);
+        let find = |level| published_row(table, "sqlserver", level);
         assert_eq!(find("read-committed"), Some(vec!["✓".to_owned()]));
         assert_eq!(find("read-committed-snapshot"), Some(vec!["some".to_owned()]));
         assert_eq!(find("serializable"), None);

@@ -1,11 +1,11 @@
 //! Hermitage listings: SQL statements annotated with their session and observed behavior.
 
-use shardlab::isolation::Level;
-use shardlab::labs::transactions::hermitage::{reason, scenario};
-use shardlab::labs::transactions::level::Book;
-use shardlab::labs::transactions::message::{Came, Trouble};
+use shardlab::isolation::IsolationLevel;
+use shardlab::labs::transactions::hermitage::{known_difference, scenario};
+use shardlab::labs::transactions::level::DatabaseProduct;
+use shardlab::labs::transactions::message::{StepError, StepResult};
 
-use super::hermitage::played;
+use super::hermitage::run_scenario;
 
 /// A Hermitage listing could not be replayed.
 #[derive(Debug, thiserror::Error)]
@@ -20,7 +20,7 @@ pub enum ListingError {
 
 /// A step and its published outcome.
 #[derive(Debug, Default)]
-struct Line {
+struct ListingStep {
     number: usize,
     session: String,
     step: String,
@@ -33,20 +33,20 @@ struct Line {
 /// One interleaving at one level.
 #[derive(Debug)]
 pub(super) struct Listing {
-    level: Level,
-    lines: Vec<Line>,
+    level: IsolationLevel,
+    lines: Vec<ListingStep>,
     /// The sessions that are in a transaction; others commit each statement.
-    open: Vec<String>,
+    in_transaction: Vec<String>,
 }
 
 /// Translates a SQL statement to a scenario step.
-fn step(sql: &str) -> Result<String, ListingError> {
+fn translate_sql(sql: &str) -> Result<String, ListingError> {
     let words = sql.split_whitespace().map(|it| if it.ends_with(".test") { "test" } else { it });
     let sql = words.collect::<Vec<_>>().join(" ").replace(" where true", "");
     let sql = sql.replace("mod(value, ", "value % ").replace(") = 0", " = 0");
     let sql = sql.as_str();
     let row = |id: &str| format!("k{}", id.trim());
-    let which = |rest: &str| match rest.trim().strip_prefix("where ") {
+    let predicate = |rest: &str| match rest.trim().strip_prefix("where ") {
         None => "all".to_owned(),
         Some(rest) => match (rest.strip_prefix("id = "), rest.strip_prefix("id in (")) {
             (Some(id), _) => row(id),
@@ -60,10 +60,10 @@ fn step(sql: &str) -> Result<String, ListingError> {
         return Ok(sql.to_owned());
     }
     if let Some(rest) = sql.strip_prefix("select * from test") {
-        return Ok(format!("read {}", which(rest)));
+        return Ok(format!("read {}", predicate(rest)));
     }
     if let Some(rest) = sql.strip_prefix("delete from test") {
-        return Ok(format!("remove {}", which(rest)));
+        return Ok(format!("remove {}", predicate(rest)));
     }
     if let Some(rest) = sql.strip_prefix("update test set value = ") {
         let (value, rows) = rest.split_once(" where ").unwrap_or((rest, ""));
@@ -82,7 +82,7 @@ fn step(sql: &str) -> Result<String, ListingError> {
 }
 
 /// The session, the statements and the remark of a line: `sql -- t1 remark`, or `tell 0 "sql" # remark` in a script.
-fn parts(line: &str) -> Option<(String, &str, &str)> {
+fn split_line(line: &str) -> Option<(String, &str, &str)> {
     if let Some(rest) = line.strip_prefix("    tell ") {
         let (number, rest) = rest.split_once(" \"")?;
         let (sql, remark) = rest.split_once('"')?;
@@ -102,21 +102,22 @@ fn is_session(word: &str) -> bool {
 }
 
 /// The listings of a product's file.
-pub(super) fn read(text: &str, book: Book) -> Result<Vec<Listing>, ListingError> {
-    let fresh = || Listing { level: book.usual(), lines: Vec::new(), open: Vec::new() };
+pub(super) fn read(text: &str, dbms: DatabaseProduct) -> Result<Vec<Listing>, ListingError> {
+    let fresh =
+        || Listing { level: dbms.default_level(), lines: Vec::new(), in_transaction: Vec::new() };
     let (mut all, mut listing) = (Vec::new(), fresh());
     for (number, line) in (1..).zip(text.to_lowercase().lines()) {
         if matches!(line.trim(), "```" | ";;") {
             all.push(std::mem::replace(&mut listing, fresh()));
         }
-        let Some((session, sql, remark)) = parts(line) else { continue };
-        let is_alone = !listing.open.contains(&session);
+        let Some((session, sql, remark)) = split_line(line) else { continue };
+        let autocommit = !listing.in_transaction.contains(&session);
         for sql in sql.split(';').map(str::trim).filter(|sql| !sql.is_empty()) {
-            listing.add(book, number, &session, sql)?;
+            listing.add(dbms, number, &session, sql)?;
         }
-        listing.remark(&session, remark);
-        if is_alone && !listing.open.contains(&session) {
-            listing.add(book, number, &session, "commit")?;
+        listing.parse_remark(&session, remark);
+        if autocommit && !listing.in_transaction.contains(&session) {
+            listing.add(dbms, number, &session, "commit")?;
         }
     }
     all.retain(|listing| !listing.lines.is_empty());
@@ -126,39 +127,39 @@ pub(super) fn read(text: &str, book: Book) -> Result<Vec<Listing>, ListingError>
 impl Listing {
     fn add(
         &mut self,
-        book: Book,
+        dbms: DatabaseProduct,
         number: usize,
         session: &str,
         sql: &str,
     ) -> Result<(), ListingError> {
         if let Some((_, level)) = sql.split_once("isolation level ") {
-            self.level = book
+            self.level = dbms
                 .level(&level.replace(' ', "-"))
                 .ok_or_else(|| ListingError::UnknownLevel(level.into()))?;
         }
         // SQL Server enables snapshot reads per database; the qualified table name identifies it.
-        if sql.contains("_snap1.") && self.level == Level::SqlServerReadCommitted {
-            self.level = Level::SqlServerReadCommittedSnapshot;
+        if sql.contains("_snap1.") && self.level == IsolationLevel::SqlServerReadCommitted {
+            self.level = IsolationLevel::SqlServerReadCommittedSnapshot;
         }
         if sql.starts_with("begin") || sql.starts_with("set ") {
-            self.open.push(session.to_owned());
+            self.in_transaction.push(session.to_owned());
             return Ok(());
         }
         if matches!(sql, "commit" | "abort" | "rollback") {
-            self.open.retain(|open| open != session);
+            self.in_transaction.retain(|open| open != session);
         }
-        self.lines.push(Line {
+        self.lines.push(ListingStep {
             number,
             session: session.to_owned(),
-            step: step(sql)?,
-            ..Line::default()
+            step: translate_sql(sql)?,
+            ..ListingStep::default()
         });
         Ok(())
     }
 
     /// Reads a remark. Each claim is about the last statement of the session that was named last.
-    fn remark(&mut self, session: &str, remark: &str) {
-        let (words, mut about): (Vec<&str>, _) = (words(remark).collect(), session);
+    fn parse_remark(&mut self, session: &str, parse_remark: &str) {
+        let (words, mut about): (Vec<&str>, _) = (words(parse_remark).collect(), session);
         for at in 0..words.len() {
             about = if is_session(words[at]) { words[at] } else { about };
             let Some(line) = self.lines.iter_mut().rfind(|line| line.session == about) else {
@@ -181,35 +182,39 @@ impl Listing {
     }
 
     /// The line number and description of the first mismatch.
-    pub(super) fn difference(&self) -> Result<Option<(usize, String)>, ListingError> {
+    pub(super) fn first_difference(&self) -> Result<Option<(usize, String)>, ListingError> {
         let steps: Vec<String> =
             self.lines.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
         let text = scenario(self.level, "k1 = 10, k2 = 20", &steps.join("\n"));
-        let mut fact = played(&text).ok_or(ListingError::InvalidScenario(text))?;
+        let mut view = run_scenario(&text).ok_or(ListingError::InvalidScenario(text))?;
         for (line, step) in self.lines.iter().zip(steps) {
             let Some(at) =
-                fact.steps.iter().position(|it| *fact.sessions[it.session] == line.session)
+                view.steps.iter().position(|it| *view.sessions[it.session] == line.session)
             else {
                 return Ok(Some((line.number, format!("{step} never runs here"))));
             };
-            let own = fact.steps.remove(at);
-            let fails = matches!(&own.came, Came::Failed(why) if *why != Trouble::Nothing);
+            let actual = view.steps.remove(at);
+            let fails = matches!(&actual.result, StepResult::Failed(why) if *why != StepError::NoTransaction);
             let only = |here: bool| if here { "only here" } else { "only there" };
-            let what = match (&own.came, &line.rows) {
+            let what = match (&actual.result, &line.rows) {
                 _ if fails != line.fails => format!("fails {}", only(fails)),
-                _ if own.waited.is_empty() == line.waits => format!("waits {}", only(!line.waits)),
-                (Came::Rows(rows), Some(known)) => {
+                _ if actual.blocked_by.is_empty() == line.waits => {
+                    format!("waits {}", only(!line.waits))
+                }
+                (StepResult::Rows(rows), Some(expected)) => {
                     let rows: Vec<String> =
                         rows.iter().map(|it| format!("{} = {}", it.name, it.value)).collect();
-                    if rows.is_empty() == known.is_empty()
-                        && known.iter().all(|it| rows.contains(it))
+                    if rows.is_empty() == expected.is_empty()
+                        && expected.iter().all(|it| rows.contains(it))
                     {
                         continue;
                     }
-                    format!("shows [{}] here, [{}] there", rows.join(", "), known.join(", "))
+                    format!("shows [{}] here, [{}] there", rows.join(", "), expected.join(", "))
                 }
-                (Came::Changed(count), Some(known)) if *count as usize != known.len() => {
-                    format!("changes {count} rows here, {} there", known.len())
+                (StepResult::Changed(count), Some(expected))
+                    if *count as usize != expected.len() =>
+                {
+                    format!("changes {count} rows here, {} there", expected.len())
                 }
                 _ => continue,
             };
@@ -221,28 +226,28 @@ impl Listing {
     /// The explanation of a known difference.
     pub(super) fn reason(&self, what: &str) -> Option<&'static str> {
         match (self.level, what) {
-            (Level::OracleSerializable, "t2: insert k4 = 42 fails only there") => {
+            (IsolationLevel::OracleSerializable, "t2: insert k4 = 42 fails only there") => {
                 Some("the file says that this happened once and could not be reproduced")
             }
             (
-                Level::SqlServerSerializable,
+                IsolationLevel::SqlServerSerializable,
                 "t3: read all shows [k1 = 10, k2 = 25] here, [k1 = 10, k2 = 20] there",
             ) => Some(
                 "probably a slip in the file: by its own remarks t3 waits until t2 has committed 25",
             ),
-            (Level::Optimistic, "t2: commit fails only here") => Some(
+            (IsolationLevel::Optimistic, "t2: commit fails only here") => Some(
                 "the script has no remark on this commit; each has read what the other wrote over, so only one can commit serializably",
             ),
             (
-                Level::YugabyteSerializable,
+                IsolationLevel::YugabyteSerializable,
                 "t2: write k2 = 21 fails only there"
                 | "t1: insert k3 = 30 fails only here"
                 | "t2: write k2 = k2 + 5 fails only here",
             ) => Some(
                 "YugabyteDB chooses the victim by priorities, which the file sets; here the one that asks second fails",
             ),
-            (Level::OracleSerializable, "t1: write k1 = 0 fails only there") => {
-                reason(self.level, "G2")
+            (IsolationLevel::OracleSerializable, "t1: write k1 = 0 fails only there") => {
+                known_difference(self.level, "G2")
             }
             _ => None,
         }
@@ -261,7 +266,10 @@ mod tests {
     #[test]
     fn each_kind_of_remark_is_compared() {
         let line = |text: &str| {
-            read(text, Book::Postgres).unwrap()[0].difference().unwrap().map(|it| it.0)
+            read(text, DatabaseProduct::Postgres).unwrap()[0]
+                .first_difference()
+                .unwrap()
+                .map(|it| it.0)
         };
         assert_eq!(line(LISTING), None);
         for (right, wrong, at) in [

@@ -12,13 +12,13 @@ pub enum SpecError {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Spec {
+pub struct IsolationSpec {
     pub setup: Vec<String>,
-    pub sessions: Vec<Session>,
+    pub sessions: Vec<SpecSession>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Session {
+pub struct SpecSession {
     pub setup: Option<String>,
     /// Pairs of name and SQL.
     pub steps: Vec<(String, String)>,
@@ -29,11 +29,11 @@ pub struct Session {
 pub struct Permutation {
     /// The names of the steps.
     pub steps: Vec<String>,
-    pub events: Vec<(String, Seen)>,
+    pub events: Vec<(String, StepOutcome)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Seen {
+pub enum StepOutcome {
     /// Blocked on a lock.
     Waits,
     Rows(Vec<Vec<String>>),
@@ -43,34 +43,34 @@ pub enum Seen {
     Refused(String),
 }
 
-pub fn spec(text: &str) -> Result<Spec, SpecError> {
-    let mut spec = Spec::default();
+pub fn parse_spec(text: &str) -> Result<IsolationSpec, SpecError> {
+    let mut spec = IsolationSpec::default();
     let mut rest = text;
     loop {
-        rest = skipped(rest);
-        let (word, behind) = word(rest);
-        rest = behind;
+        rest = skip_trivia(rest);
+        let (word, tail) = word(rest);
+        rest = tail;
         match word {
             "" => return Ok(spec),
             "setup" => {
-                let (sql, behind) = block(rest)?;
+                let (sql, tail) = block(rest)?;
                 match spec.sessions.last_mut() {
                     Some(session) => session.setup = Some(sql),
                     None => spec.setup.push(sql),
                 }
-                rest = behind;
+                rest = tail;
             }
             "teardown" => rest = block(rest)?.1,
             "session" => {
-                rest = self::word(skipped(rest)).1;
-                spec.sessions.push(Session::default());
+                rest = self::word(skip_trivia(rest)).1;
+                spec.sessions.push(SpecSession::default());
             }
             "step" => {
-                let (name, behind) = self::word(skipped(rest));
-                let (sql, behind) = block(behind)?;
+                let (name, tail) = self::word(skip_trivia(rest));
+                let (sql, tail) = block(tail)?;
                 let session = spec.sessions.last_mut().ok_or(SpecError::StepOutsideSession)?;
                 session.steps.push((name.to_owned(), sql));
-                rest = behind;
+                rest = tail;
             }
             // Permutations are read from the expected output instead.
             "permutation" => return Ok(spec),
@@ -79,7 +79,7 @@ pub fn spec(text: &str) -> Result<Spec, SpecError> {
     }
 }
 
-fn skipped(text: &str) -> &str {
+fn skip_trivia(text: &str) -> &str {
     let mut rest = text.trim_start();
     while let Some(comment) = rest.strip_prefix('#') {
         rest = comment.split_once('\n').map_or("", |(_, rest)| rest).trim_start();
@@ -97,14 +97,14 @@ fn word(text: &str) -> (&str, &str) {
 
 /// SQL in braces.
 fn block(text: &str) -> Result<(String, &str), SpecError> {
-    let inside = skipped(text).strip_prefix('{').ok_or(SpecError::MissingBrace('{'))?;
+    let inside = skip_trivia(text).strip_prefix('{').ok_or(SpecError::MissingBrace('{'))?;
     let (sql, rest) = inside.split_once('}').ok_or(SpecError::MissingBrace('}'))?;
     Ok((sql.trim().to_owned(), rest))
 }
 
 /// Maps an error message to a class that is comparable across engines.
 #[must_use]
-pub fn reason(message: &str) -> String {
+pub fn error_class(message: &str) -> String {
     let known = [
         ("due to concurrent", "changed"),
         ("due to read/write", "dependencies"),
@@ -120,7 +120,7 @@ pub fn reason(message: &str) -> String {
 
 /// Parses an expected-output file.
 #[must_use]
-pub fn expected(text: &str, spec: &Spec) -> Vec<Permutation> {
+pub fn parse_expected(text: &str, spec: &IsolationSpec) -> Vec<Permutation> {
     let mut all = Vec::new();
     for part in text.split("starting permutation: ").skip(1) {
         let (steps, mut rest) = part.split_once('\n').unwrap_or((part, ""));
@@ -130,37 +130,37 @@ pub fn expected(text: &str, spec: &Spec) -> Vec<Permutation> {
         while let Some(from) =
             rest.strip_prefix("step ").or_else(|| Some(rest.split_once("\nstep ")?.1))
         {
-            let Some((name, told)) = from.split_once(": ") else { break };
+            let Some((name, output)) = from.split_once(": ") else { break };
             let sql = spec.sessions.iter().flat_map(|it| &it.steps).find(|it| it.0 == name);
             let sql = sql.map_or("", |it| it.1.as_str());
-            let told = told.strip_prefix(sql).unwrap_or(told);
-            let end = told.find("\nstep ").unwrap_or(told.len());
-            events.push((name.to_owned(), seen(&told[..end])));
-            rest = &told[end..];
+            let output = output.strip_prefix(sql).unwrap_or(output);
+            let end = output.find("\nstep ").unwrap_or(output.len());
+            events.push((name.to_owned(), parse_outcome(&output[..end])));
+            rest = &output[end..];
         }
         all.push(Permutation { steps, events });
     }
     all
 }
 
-fn seen(told: &str) -> Seen {
-    if told.trim_start().starts_with("<waiting") {
-        return Seen::Waits;
+fn parse_outcome(output: &str) -> StepOutcome {
+    if output.trim_start().starts_with("<waiting") {
+        return StepOutcome::Waits;
     }
-    let lines: Vec<&str> = told.lines().collect();
+    let lines: Vec<&str> = output.lines().collect();
     if let Some(error) = lines.iter().find_map(|line| line.strip_prefix("ERROR:")) {
-        return Seen::Refused(reason(error.trim()));
+        return StepOutcome::Refused(error_class(error.trim()));
     }
     let is_rule =
         |line: &&str| line.starts_with('-') && line.chars().all(|it| it == '-' || it == '+');
-    let Some(rule) = lines.iter().position(is_rule) else { return Seen::Done };
+    let Some(rule) = lines.iter().position(is_rule) else { return StepOutcome::Done };
     let rows = lines[rule + 1..].iter().take_while(|line| !line.starts_with('('));
-    let cells = |line: &&str| line.split('|').map(|cell| cell_of(cell.trim())).collect();
-    Seen::Rows(rows.map(cells).collect())
+    let cells = |line: &&str| line.split('|').map(|cell| normalize_cell(cell.trim())).collect();
+    StepOutcome::Rows(rows.map(cells).collect())
 }
 
 /// Converts the tester's MM-DD-YYYY dates to ISO format.
-fn cell_of(cell: &str) -> String {
+fn normalize_cell(cell: &str) -> String {
     let parts: Vec<&str> = cell.split('-').collect();
     let is_number = |part: &&str| !part.is_empty() && part.bytes().all(|it| it.is_ascii_digit());
     match parts.as_slice() {
@@ -173,26 +173,26 @@ fn cell_of(cell: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Seen, expected, spec};
+    use super::{StepOutcome, parse_expected, parse_spec};
 
     #[test]
-    fn a_specification_is_read_with_what_came_of_it() {
+    fn parses_spec_and_expected_output() {
         let text = "# one\nsetup { CREATE TABLE t (a int); }\nteardown\n{ DROP TABLE t; }\nsession \"s1\"\nsetup {BEGIN;}\n\
             step r { SELECT *\n FROM t; }\nstep u { UPDATE t SET a = 1; }\nsession s2\nstep \"w\" { SELECT 1; }\npermutation r w";
-        let spec = spec(text).expect("it is one");
+        let spec = parse_spec(text).expect("it is one");
         assert_eq!(spec.setup, ["CREATE TABLE t (a int);"]);
         assert_eq!(spec.sessions.len(), 2);
         let out = "Parsed test spec with 2 sessions\n\nstarting permutation: r u w\nstep r: SELECT *\n FROM t;\na|b\n-+-\n1| x\n(1 row)\n\n\
             step u: UPDATE t SET a = 1; <waiting ...>\nstep w: SELECT 1;\nERROR:  deadlock detected\nstep u: <... completed>\n";
-        let all = expected(out, &spec);
+        let all = parse_expected(out, &spec);
         let of = |name: &str, seen| (name.to_owned(), seen);
         assert_eq!(
             all[0].events,
             [
-                of("r", Seen::Rows(vec![vec!["1".into(), "x".into()]])),
-                of("u", Seen::Waits),
-                of("w", Seen::Refused("deadlock".into())),
-                of("u", Seen::Done),
+                of("r", StepOutcome::Rows(vec![vec!["1".into(), "x".into()]])),
+                of("u", StepOutcome::Waits),
+                of("w", StepOutcome::Refused("deadlock".into())),
+                of("u", StepOutcome::Done),
             ]
         );
     }

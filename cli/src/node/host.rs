@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use shardlab::base::{NodeId, Rng, Span, Time};
-use shardlab::client::{Note, Noted, Outcome, Reply};
-use shardlab::machine::{Effect, Input, Machine, RequestId, Turn};
+use shardlab::base::{Duration as SimDuration, NodeId, Rng, Time};
+use shardlab::client::{ClientEvent, NodeEvent, Outcome, Reply};
+use shardlab::machine::{Context, Effect, Input, Machine, RequestId};
 
 use super::service::Service;
 
 type Process<S> = <S as Service>::Process;
 type Message<S> = <Process<S> as Machine>::Message;
 
-pub(super) enum Out<S: Service> {
+pub(super) enum HostOutput<S: Service> {
     /// A message for a machine in another process.
     Send {
         from: NodeId,
@@ -24,16 +24,16 @@ pub(super) enum Out<S: Service> {
     Reply {
         id: RequestId,
         reply: Reply,
-        each: Vec<Outcome>,
+        op_outcomes: Vec<Outcome>,
     },
-    Note(S::Note),
+    Trace(S::TraceEvent),
 }
 
 struct Slot<M: Machine> {
     machine: M,
     durable: M::Durable,
     rng: Rng,
-    alarms: BTreeMap<M::Timer, Instant>,
+    timers: BTreeMap<M::Timer, Instant>,
 }
 
 /// The machines of this process.
@@ -41,28 +41,34 @@ pub(super) struct Host<S: Service> {
     slots: BTreeMap<NodeId, Slot<Process<S>>>,
     seed: u64,
     /// Messages between machines of this process.
-    inside: Vec<(NodeId, NodeId, Message<S>)>,
-    out: Vec<Out<S>>,
+    local_queue: Vec<(NodeId, NodeId, Message<S>)>,
+    outbox: Vec<HostOutput<S>>,
     requests: u32,
 }
 
 /// A monotonic clock anchored to wall time at first use, because bounded-staleness reads compare
 /// timestamps across processes.
 fn now() -> Time {
-    static BEGIN: OnceLock<(Instant, Duration)> = OnceLock::new();
-    let (begin, shown) = BEGIN.get_or_init(|| {
-        let shown = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
-        (Instant::now(), shown)
+    static START: OnceLock<(Instant, Duration)> = OnceLock::new();
+    let (begin, wall_time) = START.get_or_init(|| {
+        let wall_time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
+        (Instant::now(), wall_time)
     });
-    Time((*shown + begin.elapsed()).as_micros() as u64)
+    Time((*wall_time + begin.elapsed()).as_micros() as u64)
 }
 
 impl<S: Service> Host<S> {
     pub(super) fn new(seed: u64) -> Self {
-        Self { slots: BTreeMap::new(), seed, inside: Vec::new(), out: Vec::new(), requests: 0 }
+        Self {
+            slots: BTreeMap::new(),
+            seed,
+            local_queue: Vec::new(),
+            outbox: Vec::new(),
+            requests: 0,
+        }
     }
 
-    pub(super) fn has(&self, node: NodeId) -> bool {
+    pub(super) fn contains(&self, node: NodeId) -> bool {
         self.slots.contains_key(&node)
     }
 
@@ -71,16 +77,16 @@ impl<S: Service> Host<S> {
         let mut rng = Rng::derive(self.seed, u64::from(node.0));
         let durable = Default::default();
         let mut effects = Vec::new();
-        let mut turn = Turn::new(node, now(), &mut rng, &mut effects);
-        let machine = S::Process::boot(config, &durable, &mut turn);
-        self.slots.insert(node, Slot { machine, durable, rng, alarms: BTreeMap::new() });
+        let mut ctx = Context::new(node, now(), &mut rng, &mut effects);
+        let machine = S::Process::boot(config, &durable, &mut ctx);
+        self.slots.insert(node, Slot { machine, durable, rng, timers: BTreeMap::new() });
         self.apply(node, effects);
-        self.settle();
+        self.deliver_local();
     }
 
     pub(super) fn deliver(&mut self, from: NodeId, to: NodeId, message: Message<S>) {
         self.step(to, Input::Message { from, message });
-        self.settle();
+        self.deliver_local();
     }
 
     /// Submits a request to a machine.
@@ -92,43 +98,43 @@ impl<S: Service> Host<S> {
         self.requests += 1;
         let id = RequestId(self.requests);
         self.step(node, Input::Request { id, request });
-        self.settle();
+        self.deliver_local();
         id
     }
 
-    pub(super) fn due(&self) -> Option<Duration> {
-        let alarms = self.slots.values().flat_map(|slot| slot.alarms.values());
-        alarms.min().map(|due| due.saturating_duration_since(Instant::now()))
+    pub(super) fn next_timeout(&self) -> Option<Duration> {
+        let timers = self.slots.values().flat_map(|slot| slot.timers.values());
+        timers.min().map(|due| due.saturating_duration_since(Instant::now()))
     }
 
-    pub(super) fn ring(&mut self) {
+    pub(super) fn fire_timers(&mut self) {
         let now = Instant::now();
         let due: Vec<_> = self
             .slots
             .iter()
             .flat_map(|(node, slot)| {
-                slot.alarms.iter().map(move |(timer, at)| (*node, *timer, *at))
+                slot.timers.iter().map(move |(timer, at)| (*node, *timer, *at))
             })
             .filter(|(_, _, at)| *at <= now)
             .map(|(node, timer, _)| (node, timer))
             .collect();
         for (node, timer) in due {
             // An earlier timer in this batch may have cancelled this one.
-            let armed = self.slots.get_mut(&node).and_then(|slot| slot.alarms.remove(&timer));
+            let armed = self.slots.get_mut(&node).and_then(|slot| slot.timers.remove(&timer));
             if armed.is_some_and(|at| at <= now) {
                 self.step(node, Input::Timer(timer));
             }
         }
-        self.settle();
+        self.deliver_local();
     }
 
-    pub(super) fn take(&mut self) -> Vec<Out<S>> {
-        std::mem::take(&mut self.out)
+    pub(super) fn take_output(&mut self) -> Vec<HostOutput<S>> {
+        std::mem::take(&mut self.outbox)
     }
 
-    fn settle(&mut self) {
-        while !self.inside.is_empty() {
-            for (from, to, message) in std::mem::take(&mut self.inside) {
+    fn deliver_local(&mut self) {
+        while !self.local_queue.is_empty() {
+            for (from, to, message) in std::mem::take(&mut self.local_queue) {
                 self.step(to, Input::Message { from, message });
             }
         }
@@ -137,7 +143,7 @@ impl<S: Service> Host<S> {
     fn step(&mut self, node: NodeId, input: Input<Process<S>>) {
         let Some(slot) = self.slots.get_mut(&node) else { return };
         let mut effects = Vec::new();
-        slot.machine.step(input, &mut Turn::new(node, now(), &mut slot.rng, &mut effects));
+        slot.machine.step(input, &mut Context::new(node, now(), &mut slot.rng, &mut effects));
         self.apply(node, effects);
     }
 
@@ -145,36 +151,40 @@ impl<S: Service> Host<S> {
         // A client traces each operation's outcome just before it replies.
         let mut outcomes = Vec::new();
         for effect in effects {
-            let here = matches!(&effect, Effect::Send { to, .. } if self.has(*to));
+            let is_local = matches!(&effect, Effect::Send { to, .. } if self.contains(*to));
             let Some(slot) = self.slots.get_mut(&node) else { return };
             match effect {
-                Effect::Send { to, message } if here => {
-                    self.inside.push((node, to, message));
+                Effect::Send { to, message } if is_local => {
+                    self.local_queue.push((node, to, message));
                 }
                 Effect::Send { to, message } => {
-                    self.out.push(Out::Send { from: node, to, message });
+                    self.outbox.push(HostOutput::Send { from: node, to, message });
                 }
-                Effect::Arm { timer, after: Span(micros) } => {
-                    slot.alarms.insert(timer, Instant::now() + Duration::from_micros(micros));
+                Effect::SetTimer { timer, after: SimDuration(micros) } => {
+                    slot.timers.insert(timer, Instant::now() + Duration::from_micros(micros));
                 }
-                Effect::Disarm(timer) => {
-                    slot.alarms.remove(&timer);
+                Effect::CancelTimer(timer) => {
+                    slot.timers.remove(&timer);
                 }
                 // Storage is in memory, so reads complete immediately.
-                Effect::Fetch { timer, .. } => {
-                    slot.alarms.insert(timer, Instant::now());
+                Effect::ReadDisk { timer, .. } => {
+                    slot.timers.insert(timer, Instant::now());
                 }
                 // Writes also complete immediately.
-                Effect::Save(write) => S::Process::settle(&mut slot.durable, write),
+                Effect::Persist(write) => S::Process::apply_write(&mut slot.durable, write),
                 Effect::Reply { id, reply } => {
-                    self.out.push(Out::Reply { id, reply, each: std::mem::take(&mut outcomes) });
+                    self.outbox.push(HostOutput::Reply {
+                        id,
+                        reply,
+                        op_outcomes: std::mem::take(&mut outcomes),
+                    });
                 }
-                Effect::Note(Noted::Client(Note::Answered { outcome, .. })) => {
+                Effect::Trace(NodeEvent::Client(ClientEvent::Completed { outcome, .. })) => {
                     outcomes.push(outcome);
                 }
-                Effect::Note(Noted::Own(note)) => self.out.push(Out::Note(note)),
+                Effect::Trace(NodeEvent::Lab(event)) => self.outbox.push(HostOutput::Trace(event)),
                 // No write is ever pending, so a fence is a no-op.
-                Effect::Fence | Effect::Note(_) => {}
+                Effect::Fence | Effect::Trace(_) => {}
                 Effect::Halt => {
                     self.slots.remove(&node);
                     return;

@@ -18,15 +18,15 @@ use std::io::{BufRead, Write};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
-use host::{Host, Out};
+use host::{Host, HostOutput};
 use serde_json::{Value as Json, json};
-use service::{PLACES, Replicated, Service, Sharded};
+use service::{MAX_NODES, Replicated, Service, Sharded};
 use shardlab::base::NodeId;
 use shardlab::client::Op;
-use shardlab::client::{Outcome, Reply, Verb};
+use shardlab::client::{OpKind, Outcome, Reply};
 use shardlab::labs::raft::read_mode::ReadMode;
 use shardlab::labs::shards::Spec;
-use shardlab::labs::shards::way::WAYS;
+use shardlab::labs::shards::strategy::STRATEGIES;
 use shardlab::machine::RequestId;
 use shardlab::storage::{Key, Value};
 
@@ -45,7 +45,7 @@ pub enum NodeError {
 
 /// Arguments of `shardlab node`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Node {
+pub struct NodeArgs {
     /// Read mode: log, index, lease, follower, session, monotonic or local.
     #[arg(long, default_value = "index")]
     reads: String,
@@ -65,31 +65,31 @@ pub struct Node {
 }
 
 /// Client IDs of node `i` start at `(i + 1) * CLIENT_ID_STRIDE`.
-const CLIENTS: u32 = 1_000;
+const CLIENT_ID_STRIDE: u32 = 1_000;
 
 /// Maelstrom error codes. Only `TIMEOUT` is indefinite.
 const TIMEOUT: u64 = 0;
 const NOT_SUPPORTED: u64 = 10;
 const UNAVAILABLE: u64 = 11;
 const MALFORMED: u64 = 12;
-const ABSENT: u64 = 20;
-const DIFFERS: u64 = 22;
+const KEY_DOES_NOT_EXIST: u64 = 20;
+const PRECONDITION_FAILED: u64 = 22;
 
 /// Runs until standard input ends.
-pub fn node(args: &Node) -> Result<bool, NodeError> {
+pub fn node(args: &NodeArgs) -> Result<bool, NodeError> {
     if let Some(shards) = args.shards {
-        let Some((way, ..)) = WAYS.iter().find(|(_, word, _)| *word == args.way) else {
+        let Some((way, ..)) = STRATEGIES.iter().find(|(_, word, _)| *word == args.way) else {
             return Err(NodeError::UnknownMigration(args.way.clone()));
         };
         let mut spec = Spec::default();
         (spec.shards, spec.groups, spec.log_bytes) = (shards, args.groups, args.snapshot);
-        (spec.way, spec.verifies) = (*way, true);
+        (spec.strategy, spec.verifies) = (*way, true);
         return serve(Sharded(spec));
     }
-    let Some(reading) = ReadMode::named(&args.reads) else {
+    let Some(read_mode) = ReadMode::from_keyword(&args.reads) else {
         return Err(NodeError::UnknownReadMode(args.reads.clone()));
     };
-    serve(Replicated { reading, snapshot: args.snapshot })
+    serve(Replicated { read_mode, snapshot_bytes: args.snapshot })
 }
 
 fn serve(service: impl Service) -> Result<bool, NodeError> {
@@ -104,91 +104,91 @@ fn serve(service: impl Service) -> Result<bool, NodeError> {
     });
     // Each process needs its own seed, or election timeouts would coincide.
     let seed = getrandom::u64()?;
-    let mut talk = Talk::new(seed, service);
+    let mut server = MaelstromNode::new(seed, service);
     loop {
-        let wait = talk.host.due().unwrap_or(Duration::from_secs(1));
+        let wait = server.host.next_timeout().unwrap_or(Duration::from_secs(1));
         match lines.recv_timeout(wait) {
-            Ok(line) => talk.hear(&line),
+            Ok(line) => server.handle_line(&line),
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return Ok(true),
         }
-        talk.host.ring();
-        talk.speak().map_err(NodeError::Output)?;
+        server.host.fire_timers();
+        server.flush_output().map_err(NodeError::Output)?;
     }
 }
 
-struct Asked {
+struct PendingRequest {
     client: String,
-    number: Json,
+    msg_id: Json,
     cas: bool,
     txn: Option<Json>,
 }
 
-struct Talk<S: Service> {
+struct MaelstromNode<S: Service> {
     service: S,
     /// Recipient of `moved` notifications.
-    mover: Option<String>,
+    move_subscriber: Option<String>,
     host: Host<S>,
-    own: String,
+    name: String,
     nodes: Vec<String>,
     clients: BTreeMap<String, NodeId>,
-    asked: BTreeMap<RequestId, Asked>,
-    say: Vec<Json>,
+    pending: BTreeMap<RequestId, PendingRequest>,
+    outbox: Vec<Json>,
 }
 
-impl<S: Service> Talk<S> {
+impl<S: Service> MaelstromNode<S> {
     fn new(seed: u64, service: S) -> Self {
         Self {
             service,
-            mover: None,
+            move_subscriber: None,
             host: Host::new(seed),
-            own: String::new(),
+            name: String::new(),
             nodes: Vec::new(),
             clients: BTreeMap::new(),
-            asked: BTreeMap::new(),
-            say: Vec::new(),
+            pending: BTreeMap::new(),
+            outbox: Vec::new(),
         }
     }
 
-    fn place(&self) -> u32 {
-        self.nodes.iter().position(|name| *name == self.own).unwrap_or(0) as u32
+    fn node_index(&self) -> u32 {
+        self.nodes.iter().position(|name| *name == self.name).unwrap_or(0) as u32
     }
 
-    fn reply(&mut self, to: &str, number: &Json, mut body: Json) {
-        body["in_reply_to"] = number.clone();
-        self.say.push(json!({ "src": self.own, "dest": to, "body": body }));
+    fn reply(&mut self, to: &str, msg_id: &Json, mut body: Json) {
+        body["in_reply_to"] = msg_id.clone();
+        self.outbox.push(json!({ "src": self.name, "dest": to, "body": body }));
     }
 
-    fn error(&mut self, to: &str, number: &Json, code: u64, text: &str) {
-        self.reply(to, number, json!({ "type": "error", "code": code, "text": text }));
+    fn error(&mut self, to: &str, msg_id: &Json, code: u64, text: &str) {
+        self.reply(to, msg_id, json!({ "type": "error", "code": code, "text": text }));
     }
 
-    fn hear(&mut self, line: &str) {
+    fn handle_line(&mut self, line: &str) {
         let Ok(message) = serde_json::from_str::<Json>(line) else {
             eprintln!("not a message: {line}");
             return;
         };
         let from = message["src"].as_str().unwrap_or_default().to_owned();
         let body = &message["body"];
-        let number = body["msg_id"].clone();
+        let msg_id = body["msg_id"].clone();
         match body["type"].as_str().unwrap_or_default() {
             "init" => self.init(&from, body),
             "inside" => {
                 let node = |json: &Json| json.as_u64().map(|node| NodeId(node as u32));
                 let inside = (node(&body["from"]), node(&body["to"]), wire::decode(&body["what"]));
-                if let (Some(from), Some(to), Some(what)) = inside {
-                    self.host.deliver(from, to, what);
+                if let (Some(from), Some(to), Some(payload)) = inside {
+                    self.host.deliver(from, to, payload);
                 }
             }
             _ if self.nodes.is_empty() => {
-                self.error(&from, &number, UNAVAILABLE, "not initialized");
+                self.error(&from, &msg_id, UNAVAILABLE, "not initialized");
             }
-            "read" | "write" | "cas" => self.operate(&from, &number, body),
-            "txn" => self.transact(&from, &number, &body["txn"]),
-            "move" => self.order(&from, &number, body),
+            "read" | "write" | "cas" => self.handle_kv(&from, &msg_id, body),
+            "txn" => self.handle_txn(&from, &msg_id, &body["txn"]),
+            "move" => self.handle_move(&from, &msg_id, body),
             other => {
                 let text = format!("{other} is not supported");
-                self.error(&from, &number, NOT_SUPPORTED, &text);
+                self.error(&from, &msg_id, NOT_SUPPORTED, &text);
             }
         }
     }
@@ -196,45 +196,46 @@ impl<S: Service> Talk<S> {
     fn init(&mut self, from: &str, body: &Json) {
         let names = body["node_ids"].as_array().map(Vec::as_slice).unwrap_or_default();
         self.nodes = names.iter().filter_map(|name| name.as_str().map(str::to_owned)).collect();
-        self.own = body["node_id"].as_str().unwrap_or_default().to_owned();
+        self.name = body["node_id"].as_str().unwrap_or_default().to_owned();
         let count = self.nodes.len() as u32;
-        if !(1..=PLACES).contains(&count) {
+        if !(1..=MAX_NODES).contains(&count) {
             self.nodes.clear();
             return self.error(
                 from,
                 &body["msg_id"],
                 MALFORMED,
-                &format!("expected 1 to {PLACES} nodes"),
+                &format!("expected 1 to {MAX_NODES} nodes"),
             );
         }
-        for (node, config) in self.service.servers(self.place(), count) {
+        for (node, config) in self.service.servers(self.node_index(), count) {
             self.host.add(node, &config);
         }
         self.reply(from, &body["msg_id"].clone(), json!({ "type": "init_ok" }));
     }
 
-    fn order(&mut self, from: &str, number: &Json, body: &Json) {
-        let [Some(order), Some(shard), Some(group)] =
-            [number, &body["shard"], &body["group"]].map(Json::as_u64)
+    fn handle_move(&mut self, from: &str, msg_id: &Json, body: &Json) {
+        let [Some(command_id), Some(shard), Some(group)] =
+            [msg_id, &body["shard"], &body["group"]].map(Json::as_u64)
         else {
-            return self.error(from, number, MALFORMED, "expected msg_id, shard and group");
+            return self.error(from, msg_id, MALFORMED, "expected msg_id, shard and group");
         };
-        let Some(request) = self.service.moves(order, shard, group) else {
-            return self.error(from, number, NOT_SUPPORTED, "move requires --shards");
+        let Some(request) = self.service.move_request(command_id, shard, group) else {
+            return self.error(from, msg_id, NOT_SUPPORTED, "move requires --shards");
         };
-        self.mover = Some(from.to_owned());
-        self.host.request(NodeId(PLACES + self.place()), request);
+        self.move_subscriber = Some(from.to_owned());
+        self.host.request(NodeId(MAX_NODES + self.node_index()), request);
     }
 
     /// Submits operations as one atomic request.
-    fn call(&mut self, all: Vec<Op>, asked: Asked) {
-        let Some(request) = S::request(all).filter(|_| S::TRANSACTS || asked.txn.is_none()) else {
+    fn submit(&mut self, ops: Vec<Op>, pending: PendingRequest) {
+        let Some(request) = S::request(ops).filter(|_| S::SUPPORTS_TXNS || pending.txn.is_none())
+        else {
             let text = "a sharded store has no transactions";
-            return self.error(&asked.client, &asked.number, NOT_SUPPORTED, text);
+            return self.error(&pending.client, &pending.msg_id, NOT_SUPPORTED, text);
         };
-        let node = self.client(&asked.client);
+        let node = self.client(&pending.client);
         let id = self.host.request(node, request);
-        self.asked.insert(id, asked);
+        self.pending.insert(id, pending);
     }
 
     /// Returns the client machine for a Maelstrom client, creating it on first use.
@@ -242,119 +243,130 @@ impl<S: Service> Talk<S> {
         if let Some(node) = self.clients.get(name) {
             return *node;
         }
-        let node = NodeId((self.place() + 1) * CLIENTS + self.clients.len() as u32 % CLIENTS);
-        if !self.host.has(node) {
+        let node = NodeId(
+            (self.node_index() + 1) * CLIENT_ID_STRIDE
+                + self.clients.len() as u32 % CLIENT_ID_STRIDE,
+        );
+        if !self.host.contains(node) {
             self.host.add(node, &self.service.client(self.nodes.len() as u32));
         }
         self.clients.insert(name.to_owned(), node);
         node
     }
 
-    fn operate(&mut self, from: &str, number: &Json, body: &Json) {
+    fn handle_kv(&mut self, from: &str, msg_id: &Json, body: &Json) {
         let text = |json: &Json| Value::Text(json.to_string().into());
         let value = |name: &str| body.get(name).map(text);
         let (verb, value, expected) = match body["type"].as_str() {
-            Some("read") => (Verb::Get, None, None),
-            Some("write") => (Verb::Put, value("value"), None),
-            _ => (Verb::Cas, value("to"), value("from")),
+            Some("read") => (OpKind::Get, None, None),
+            Some("write") => (OpKind::Put, value("value"), None),
+            _ => (OpKind::Cas, value("to"), value("from")),
         };
-        let whole = match verb {
-            Verb::Get => true,
-            Verb::Put => value.is_some(),
+        let is_complete = match verb {
+            OpKind::Get => true,
+            OpKind::Put => value.is_some(),
             _ => value.is_some() && expected.is_some(),
         };
-        let Some(key) = body.get("key").filter(|_| whole) else {
-            self.error(from, number, MALFORMED, "a key or a value is missing");
+        let Some(key) = body.get("key").filter(|_| is_complete) else {
+            self.error(from, msg_id, MALFORMED, "a key or a value is missing");
             return;
         };
-        let cas = verb == Verb::Cas;
+        let cas = verb == OpKind::Cas;
         let create = body["create_if_not_exists"].as_bool() == Some(true);
-        let act = Op { verb, key: Key::new(&key.to_string()), value, expected };
+        let op = Op { verb, key: Key::new(&key.to_string()), value, expected };
         if cas && create {
-            self.error(from, number, NOT_SUPPORTED, "create_if_not_exists is not supported");
+            self.error(from, msg_id, NOT_SUPPORTED, "create_if_not_exists is not supported");
             return;
         }
-        self.call(
-            vec![act],
-            Asked { client: from.to_owned(), number: number.clone(), cas, txn: None },
+        self.submit(
+            vec![op],
+            PendingRequest { client: from.to_owned(), msg_id: msg_id.clone(), cas, txn: None },
         );
     }
 
-    fn transact(&mut self, from: &str, number: &Json, txn: &Json) {
-        match txn::operations(txn) {
+    fn handle_txn(&mut self, from: &str, msg_id: &Json, txn: &Json) {
+        match txn::parse_ops(txn) {
             None => {
-                self.error(from, number, MALFORMED, "expected a list of [f, key, value]");
+                self.error(from, msg_id, MALFORMED, "expected a list of [f, key, value]");
             }
-            Some(all) if all.is_empty() => {
-                self.reply(from, number, json!({ "type": "txn_ok", "txn": [] }));
+            Some(ops) if ops.is_empty() => {
+                self.reply(from, msg_id, json!({ "type": "txn_ok", "txn": [] }));
             }
-            Some(all) => {
-                let (client, number, txn) = (from.to_owned(), number.clone(), Some(txn.clone()));
-                self.call(all, Asked { client, number, cas: false, txn });
+            Some(ops) => {
+                let (client, msg_id, txn) = (from.to_owned(), msg_id.clone(), Some(txn.clone()));
+                self.submit(ops, PendingRequest { client, msg_id, cas: false, txn });
             }
         }
     }
 
-    fn speak(&mut self) -> std::io::Result<()> {
-        for out in self.host.take() {
+    fn flush_output(&mut self) -> std::io::Result<()> {
+        for out in self.host.take_output() {
             match out {
-                Out::Send { from, to, message } => {
-                    let place = if to.0 < CLIENTS { to.0 % PLACES } else { to.0 / CLIENTS - 1 };
-                    let Some(dest) = self.nodes.get(place as usize) else { continue };
-                    let what = wire::encode(&message);
+                HostOutput::Send { from, to, message } => {
+                    let node_index = if to.0 < CLIENT_ID_STRIDE {
+                        to.0 % MAX_NODES
+                    } else {
+                        to.0 / CLIENT_ID_STRIDE - 1
+                    };
+                    let Some(dest) = self.nodes.get(node_index as usize) else { continue };
+                    let payload = wire::encode(&message);
                     let body =
-                        json!({ "type": "inside", "from": from.0, "to": to.0, "what": what });
-                    self.say.push(json!({ "src": self.own, "dest": dest, "body": body }));
+                        json!({ "type": "inside", "from": from.0, "to": to.0, "what": payload });
+                    self.outbox.push(json!({ "src": self.name, "dest": dest, "body": body }));
                 }
-                Out::Reply { id, reply: Reply::Ended(outcome), each } => {
-                    self.answer(id, &outcome, &each);
+                HostOutput::Reply { id, reply: Reply::Completed(outcome), op_outcomes } => {
+                    self.complete(id, &outcome, &op_outcomes);
                 }
-                Out::Reply { .. } => {}
-                Out::Note(note) => {
-                    let Some((to, (shard, number))) = self.mover.as_ref().zip(S::moved(&note))
+                HostOutput::Reply { .. } => {}
+                HostOutput::Trace(note) => {
+                    let Some((to, (shard, config_number))) =
+                        self.move_subscriber.as_ref().zip(S::installed_shard(&note))
                     else {
                         continue;
                     };
-                    let body = json!({ "type": "moved", "shard": shard, "configuration": number });
-                    self.say.push(json!({ "src": self.own, "dest": to, "body": body }));
+                    let body =
+                        json!({ "type": "moved", "shard": shard, "configuration": config_number });
+                    self.outbox.push(json!({ "src": self.name, "dest": to, "body": body }));
                 }
             }
         }
         let mut out = std::io::stdout().lock();
-        for line in self.say.drain(..) {
+        for line in self.outbox.drain(..) {
             writeln!(out, "{line}")?;
         }
         out.flush()
     }
 
-    fn answer(&mut self, id: RequestId, outcome: &Outcome, each: &[Outcome]) {
-        let Some(Asked { client, number, cas, txn }) = self.asked.remove(&id) else { return };
+    fn complete(&mut self, id: RequestId, outcome: &Outcome, op_outcomes: &[Outcome]) {
+        let Some(PendingRequest { client, msg_id, cas, txn }) = self.pending.remove(&id) else {
+            return;
+        };
         if let Some(txn) = txn.filter(|_| !matches!(outcome, Outcome::Refused | Outcome::Unknown)) {
-            let body = json!({ "type": "txn_ok", "txn": txn::completed(txn, each) });
-            return self.reply(&client, &number, body);
+            let body = json!({ "type": "txn_ok", "txn": txn::fill_reads(txn, op_outcomes) });
+            return self.reply(&client, &msg_id, body);
         }
         match outcome {
             Outcome::Found(item) => {
                 let Value::Text(text) = &item.value else { return };
                 let value: Json = serde_json::from_str(text).unwrap_or(Json::Null);
-                self.reply(&client, &number, json!({ "type": "read_ok", "value": value }));
+                self.reply(&client, &msg_id, json!({ "type": "read_ok", "value": value }));
             }
             Outcome::Written(_) | Outcome::Committed => {
                 let kind = if cas { "cas_ok" } else { "write_ok" };
-                self.reply(&client, &number, json!({ "type": kind }));
+                self.reply(&client, &msg_id, json!({ "type": kind }));
             }
-            Outcome::Absent | Outcome::Differs(Value::Gone) => {
-                self.error(&client, &number, ABSENT, "the key does not exist");
+            Outcome::Absent | Outcome::CasMismatch(Value::Tombstone) => {
+                self.error(&client, &msg_id, KEY_DOES_NOT_EXIST, "the key does not exist");
             }
-            Outcome::Differs(_) => {
-                self.error(&client, &number, DIFFERS, "the key holds something else");
+            Outcome::CasMismatch(_) => {
+                self.error(&client, &msg_id, PRECONDITION_FAILED, "the key holds something else");
             }
             Outcome::Refused | Outcome::RolledBack => {
-                self.error(&client, &number, UNAVAILABLE, "refused");
+                self.error(&client, &msg_id, UNAVAILABLE, "refused");
             }
             // The operation may have taken effect.
             Outcome::Unknown | Outcome::Rows(_) => {
-                self.error(&client, &number, TIMEOUT, "no answer in time");
+                self.error(&client, &msg_id, TIMEOUT, "no answer in time");
             }
         }
     }

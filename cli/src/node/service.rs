@@ -4,98 +4,99 @@ use std::rc::Rc;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use shardlab::base::{NodeId, Span};
-use shardlab::client::{Noted, Op, Reply};
-use shardlab::labs::raft::kv::Rules;
+use shardlab::base::{Duration, NodeId};
+use shardlab::client::{NodeEvent, Op, Reply};
+use shardlab::labs::raft::kv::KvOptions;
 use shardlab::labs::raft::read_mode::ReadMode;
 use shardlab::labs::raft::replica::ReplicaConfig;
-use shardlab::labs::shards::bugs::Bugs;
-use shardlab::labs::shards::build::Built;
+use shardlab::labs::shards::bugs::BugSet;
+use shardlab::labs::shards::build::ClusterLayout;
 use shardlab::labs::shards::configuration::ShardId;
-use shardlab::labs::shards::controller::Order;
-use shardlab::labs::shards::estate::Zones;
-use shardlab::labs::shards::{Happened, Spec};
+use shardlab::labs::shards::controller::ControllerCommand;
+use shardlab::labs::shards::topology::FailureDomains;
+use shardlab::labs::shards::{ApplyResult, Spec};
 use shardlab::labs::{raft as replicated, shards};
 use shardlab::machine::Machine;
 use shardlab::raft::host::GroupId;
 use shardlab::raft::{self, Membership};
 
 /// Process `i` hosts the servers whose ID is `i` modulo this value.
-pub(super) const PLACES: u32 = 500;
+pub(super) const MAX_NODES: u32 = 500;
 
 /// Per-attempt and overall timeouts.
-const PATIENCE: (Span, Span) = (Span::millis(250), Span::millis(900));
+const CLIENT_TIMEOUTS: (Duration, Duration) = (Duration::millis(250), Duration::millis(900));
 
 type Config<S> = <<S as Service>::Process as Machine>::Config;
 type Request<S> = <<S as Service>::Process as Machine>::Request;
 
 pub(super) trait Service {
-    type Note;
+    type TraceEvent;
     type Process: Machine<
             Reply = Reply,
-            Note = Noted<Self::Note>,
+            TraceEvent = NodeEvent<Self::TraceEvent>,
             Message: Serialize + DeserializeOwned,
             Timer: Copy + Ord,
         >;
 
-    const TRANSACTS: bool = true;
+    const SUPPORTS_TXNS: bool = true;
 
     /// The servers hosted by one of `count` processes.
-    fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, Config<Self>)>;
+    fn servers(&self, node_index: u32, count: u32) -> Vec<(NodeId, Config<Self>)>;
 
     fn client(&self, count: u32) -> Config<Self>;
 
     /// Builds an atomic request; `None` if the store cannot execute it.
-    fn request(all: Vec<Op>) -> Option<Request<Self>>;
+    fn request(ops: Vec<Op>) -> Option<Request<Self>>;
 
     /// Builds a migration request for the local controller; `None` if the store is unsharded.
-    fn moves(&self, _number: u64, _shard: u64, _group: u64) -> Option<Request<Self>> {
+    fn move_request(&self, _number: u64, _shard: u64, _group: u64) -> Option<Request<Self>> {
         None
     }
 
     /// The shard and configuration number, if the event completes a migration.
-    fn moved(_: &Self::Note) -> Option<(u16, u32)> {
+    fn installed_shard(_: &Self::TraceEvent) -> Option<(u16, u32)> {
         None
     }
 }
 
 /// Each process is a replica of one group.
 pub(super) struct Replicated {
-    pub(super) reading: ReadMode,
-    pub(super) snapshot: u64,
+    pub(super) read_mode: ReadMode,
+    pub(super) snapshot_bytes: u64,
 }
 
 impl Service for Replicated {
-    type Note = replicated::Note;
+    type TraceEvent = replicated::ReplicaEvent;
     type Process = replicated::Process;
 
-    fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, replicated::Config)> {
+    fn servers(&self, node_index: u32, count: u32) -> Vec<(NodeId, replicated::Config)> {
         let voters = (0..count).map(NodeId);
-        let set_up = raft::Config {
-            members: Rc::new(Membership::of(voters.clone())),
-            lease: (self.reading == ReadMode::Lease).then_some(Span::millis(100)),
+        let raft_config = raft::Config {
+            members: Rc::new(Membership::from_voters(voters.clone())),
+            lease: (self.read_mode == ReadMode::Lease).then_some(Duration::millis(100)),
             ..raft::Config::default()
         };
         let config = ReplicaConfig {
-            raft: Rc::new(set_up),
-            founders: voters.collect(),
-            joins: None,
-            log_bytes: self.snapshot,
+            raft: Rc::new(raft_config),
+            initial_voters: voters.collect(),
+            join_as_voter: None,
+            max_log_bytes: self.snapshot_bytes,
             preloaded: Rc::new([]),
-            rules: Rules::default(),
-            reads_at_once: false,
+            options: KvOptions::default(),
+            skip_read_confirmation: false,
         };
-        vec![(NodeId(place), replicated::Config::Replica(Rc::new(config)))]
+        vec![(NodeId(node_index), replicated::Config::Replica(Rc::new(config)))]
     }
 
     fn client(&self, count: u32) -> replicated::Config {
-        use replicated::reach::{ClientConfig, Start};
-        let start = Start { replicas: (0..count).map(NodeId).collect(), reading: self.reading };
-        replicated::Config::Client(Rc::new(ClientConfig::new(PATIENCE, start)))
+        use replicated::router::{ClientConfig, RouterConfig};
+        let start =
+            RouterConfig { replicas: (0..count).map(NodeId).collect(), read_mode: self.read_mode };
+        replicated::Config::Client(Rc::new(ClientConfig::new(CLIENT_TIMEOUTS, start)))
     }
 
-    fn request(all: Vec<Op>) -> Option<replicated::Request> {
-        Some(replicated::Request::Call(all.into(), None))
+    fn request(ops: Vec<Op>) -> Option<replicated::Request> {
+        Some(replicated::Request::Batch(ops.into(), None))
     }
 }
 
@@ -103,56 +104,68 @@ impl Service for Replicated {
 pub(super) struct Sharded(pub(super) Spec);
 
 impl Sharded {
-    fn built(&self, count: u32) -> (Spec, Built) {
+    fn layout(&self, count: u32) -> (Spec, ClusterLayout) {
         let mut spec = self.0;
         spec.replicas = spec.replicas.min(count);
-        let controllers = (0..spec.controllers.min(count)).map(|place| NodeId(PLACES + place));
+        let controllers =
+            (0..spec.controllers.min(count)).map(|node_index| NodeId(MAX_NODES + node_index));
         (
             spec,
-            spec.built(
+            spec.layout(
                 (0..count).map(NodeId).collect(),
                 controllers.collect(),
                 &[],
-                Zones::default(),
+                FailureDomains::default(),
             ),
         )
     }
 }
 
 impl Service for Sharded {
-    type Note = shards::Note;
+    type TraceEvent = shards::ShardEvent;
     type Process = shards::Process;
 
-    const TRANSACTS: bool = false;
+    const SUPPORTS_TXNS: bool = false;
 
-    fn servers(&self, place: u32, count: u32) -> Vec<(NodeId, shards::Config)> {
-        let (spec, built) = self.built(count);
-        let own =
-            built.machines.iter().chain(&*built.controllers).filter(|it| it.0 % PLACES == place);
-        let config = |node| Rc::new(spec.server(&built, node, &[], Bugs::default()));
-        own.map(|node| (*node, shards::Config::Server(config(*node)))).collect()
+    fn servers(&self, node_index: u32, count: u32) -> Vec<(NodeId, shards::Config)> {
+        let (spec, layout) = self.layout(count);
+        let local = layout
+            .machines
+            .iter()
+            .chain(&*layout.controllers)
+            .filter(|it| it.0 % MAX_NODES == node_index);
+        let config = |node| Rc::new(spec.server_config(&layout, node, &[], BugSet::default()));
+        local.map(|node| (*node, shards::Config::Server(config(*node)))).collect()
     }
 
     fn client(&self, count: u32) -> shards::Config {
-        use shards::reach::{ClientConfig, Start};
-        let Built { first, controllers, .. } = self.built(count).1;
-        let start = Start { controllers, first, breaker: None, reads: None, pairs: 0 };
-        shards::Config::Client(Rc::new(ClientConfig::new(PATIENCE, start)))
+        use shards::router::{ClientConfig, RouterConfig};
+        let ClusterLayout { initial_config: first, controllers, .. } = self.layout(count).1;
+        let start = RouterConfig {
+            controllers,
+            initial_config: first,
+            breaker_threshold: None,
+            read_staleness: None,
+            txn_ppm: 0,
+        };
+        shards::Config::Client(Rc::new(ClientConfig::new(CLIENT_TIMEOUTS, start)))
     }
 
     /// Only single operations are supported, since multiple keys could span Raft groups.
-    fn request(all: Vec<Op>) -> Option<shards::Request> {
-        <[Op; 1]>::try_from(all).ok().map(|[op]| shards::Request::Do(op))
+    fn request(ops: Vec<Op>) -> Option<shards::Request> {
+        <[Op; 1]>::try_from(ops).ok().map(|[op]| shards::Request::Execute(op))
     }
 
-    fn moves(&self, number: u64, shard: u64, group: u64) -> Option<shards::Request> {
+    fn move_request(&self, number: u64, shard: u64, group: u64) -> Option<shards::Request> {
         let shard = ShardId((shard % u64::from(self.0.shards)) as u16);
         let group = GroupId((group % u64::from(self.0.groups)) as u32 + 1);
-        Some(shards::Request::Order(number, Rc::new(Order::Move(shard, group))))
+        Some(shards::Request::Controller(number, Rc::new(ControllerCommand::Move(shard, group))))
     }
 
-    fn moved(note: &shards::Note) -> Option<(u16, u32)> {
-        let shards::Note::Applied { what: Happened::Installed(it), .. } = note else { return None };
-        Some((it.piece.shard.0, it.piece.number))
+    fn installed_shard(note: &shards::ShardEvent) -> Option<(u16, u32)> {
+        let shards::ShardEvent::Applied { result: ApplyResult::Installed(it), .. } = note else {
+            return None;
+        };
+        Some((it.chunk.shard.0, it.chunk.epoch))
     }
 }

@@ -69,16 +69,20 @@ mod tests {
 
     use super::*;
     use shardlab::LABS;
-    use shardlab::base::hash::Fold;
+    use shardlab::base::hash::StableHasher;
     use shardlab::labs::{raft, shards};
     use shardlab::scenario::parse;
     use shardlab::session::script::Script;
     use shardlab::session::timeline::Timeline;
 
-    fn returns<M: Serialize + DeserializeOwned + Hash + std::fmt::Debug>(message: &M) {
+    fn assert_round_trip<M: Serialize + DeserializeOwned + Hash + std::fmt::Debug>(message: &M) {
         let json = encode(message);
-        let back: M = decode(&json).unwrap_or_else(|| panic!("{message:?} is not read"));
-        assert_eq!((Fold::of(&back), encode(&back)), (Fold::of(message), json), "{message:?}");
+        let decoded: M = decode(&json).unwrap_or_else(|| panic!("{message:?} is not read"));
+        assert_eq!(
+            (StableHasher::of(&decoded), encode(&decoded)),
+            (StableHasher::of(message), json),
+            "{message:?}"
+        );
     }
 
     /// Truncated and padded encodings are rejected; a huge length or number at any offset does not panic the decoder.
@@ -94,12 +98,12 @@ mod tests {
     }
 
     /// Round-trips every message of a simulation and returns the kinds seen.
-    fn kinds(store: &str, orders: &str) -> BTreeSet<&'static str> {
+    fn kinds(store: &str, commands: &str) -> BTreeSet<&'static str> {
         let (scenario, _) = parse(
             LABS,
             &format!(
                 "{store}, snapshot every 1kB\nload 40 keys\ntraffic c: 60/s, 40% get 40% put 20% cas\n\
-             at 1s crash n2\nat 3s restart n2\n{orders}\nend 5s"
+             at 1s crash n2\nat 3s restart n2\n{commands}\nend 5s"
             ),
         );
         let script = Script::new(scenario, Default::default(), Default::default());
@@ -107,15 +111,15 @@ mod tests {
         let (mut kinds, mut seen) = (BTreeSet::new(), 0);
         // Inspect in-flight messages, because the trace keeps only labels.
         while !timeline.extend(&script, 1) {
-            let world = &timeline.front().world;
-            for (_, message) in world.flights().filter(|(flight, _)| flight.sent >= seen) {
+            let world = &timeline.frontier().world;
+            for (_, message) in world.in_flight().filter(|(flight, _)| flight.sent >= seen) {
                 if let Some(message) = message.get::<raft::Process>() {
-                    returns(message);
+                    assert_round_trip(message);
                     if kinds.insert(message.kind()) {
                         survives_damage(message);
                     }
                 } else if let Some(message) = message.get::<shards::Process>() {
-                    returns(message);
+                    assert_round_trip(message);
                     if kinds.insert(message.kind()) {
                         survives_damage(message);
                     }
@@ -127,9 +131,9 @@ mod tests {
     }
 
     #[test]
-    fn messages_come_back_as_they_went() {
+    fn messages_round_trip() {
         let moves = "at 1500ms move s0 to g2\nat 2s move s1 to g1\nat 2500ms join g3";
-        for (store, orders, wanted) in [
+        for (store, commands, expected) in [
             ("raft 3 nodes", "at 4s join n4", &["snapshot", "append"][..]),
             (
                 "shards 4 machines, 2 groups, 4 shards, moves dual-write, verify",
@@ -142,8 +146,8 @@ mod tests {
                 &["load", "configuration"],
             ),
         ] {
-            let kinds = kinds(store, orders);
-            assert!(wanted.iter().all(|it| kinds.contains(it)), "{store}: {kinds:?}");
+            let kinds = kinds(store, commands);
+            assert!(expected.iter().all(|it| kinds.contains(it)), "{store}: {kinds:?}");
         }
     }
 
@@ -160,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_torn_is_no_message() {
+    fn malformed_input_is_rejected() {
         for text in ["{}", "[]", "null", r#""""#, r#""AA==""#, r#""?""#] {
             let json = serde_json::from_str(text).expect("it is JSON");
             assert!(decode::<shardlab::labs::shards::Message>(&json).is_none(), "{text}");

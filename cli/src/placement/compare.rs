@@ -9,13 +9,13 @@ use std::time::Instant;
 use serde_json::{Value, json};
 use shardlab::LABS;
 use shardlab::labs::placement;
-use shardlab::labs::placement::screen::{RowFact, STRATEGIES, SurveyFact};
+use shardlab::labs::placement::views::{AnalysisView, ComparisonRow, STRATEGIES};
 use shardlab::session::Session;
 use shardlab::session::csv::column_of;
-use shardlab::session::source::{FILE_KEYS_MAX, Files};
+use shardlab::session::key_source::{Files, MAX_FILE_KEYS};
 
 use crate::fs;
-use crate::scenario::diagnostic::Mark;
+use crate::scenario::diagnostic::SourceDiagnostic;
 
 /// Keys could not be placed.
 #[derive(Debug, thiserror::Error)]
@@ -37,7 +37,7 @@ const LOOKUPS: usize = 200_000;
 
 /// Arguments of `shardlab place`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Place {
+pub struct PlaceArgs {
     /// A strategy such as `ring`, `"ring, 150 vnodes"` or `"slots, 1024 slots"`, or `all`.
     /// Repeatable.
     #[arg(long = "strategy", default_value = "all")]
@@ -65,11 +65,11 @@ pub struct Place {
     json: bool,
 }
 
-pub fn place(args: &Place) -> Result<bool, PlaceError> {
+pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
     let mut files = Files::new();
     if let Some(path) = &args.keys {
         let bytes = fs::read_bytes(path)?;
-        let count = column_of(&bytes, &args.column).take(FILE_KEYS_MAX + 1).count();
+        let count = column_of(&bytes, &args.column).take(MAX_FILE_KEYS + 1).count();
         let name = path.display();
         if count == 0 {
             return Err(PlaceError::EmptyColumn {
@@ -77,9 +77,9 @@ pub fn place(args: &Place) -> Result<bool, PlaceError> {
                 column: args.column.clone(),
             });
         }
-        if count > FILE_KEYS_MAX {
+        if count > MAX_FILE_KEYS {
             eprintln!(
-                "{name} has more than {FILE_KEYS_MAX} keys; the first {FILE_KEYS_MAX} are placed"
+                "{name} has more than {MAX_FILE_KEYS} keys; the first {MAX_FILE_KEYS} are placed"
             );
         }
         files.insert("keys".into(), bytes.into());
@@ -88,37 +88,37 @@ pub fn place(args: &Place) -> Result<bool, PlaceError> {
         return Err(PlaceError::ColumnZero);
     }
     let files = Rc::new(files);
-    let mut asked: Vec<String> = Vec::new();
+    let mut strategies: Vec<String> = Vec::new();
     for strategy in &args.strategies {
         match strategy.as_str() {
-            "all" => asked.extend(STRATEGIES.map(String::from)),
-            one => asked.push(one.to_owned()),
+            "all" => strategies.extend(STRATEGIES.map(String::from)),
+            one => strategies.push(one.to_owned()),
         }
     }
-    let mut shown = Vec::new();
+    let mut reports = Vec::new();
     // Analyze one strategy at a time to bound memory use.
-    for strategy in asked {
-        shown.push(found(args, &strategy, &files)?);
+    for strategy in strategies {
+        reports.push(analyze(args, &strategy, &files)?);
     }
     if args.json {
-        for found in &shown {
-            println!("{}", found.json());
+        for report in &reports {
+            println!("{}", report.json());
         }
     } else {
-        print!("{}", table(&shown));
+        print!("{}", render_table(&reports));
     }
     Ok(true)
 }
 
-struct Found {
+struct StrategyReport {
     strategy: String,
-    before: SurveyFact,
-    after: SurveyFact,
-    row: RowFact,
-    nanos: f64,
+    before: AnalysisView,
+    after: AnalysisView,
+    row: ComparisonRow,
+    lookup_ns: f64,
 }
 
-fn text(args: &Place, strategy: &str) -> String {
+fn scenario_source(args: &PlaceArgs, strategy: &str) -> String {
     let mut text = format!("place {strategy}, {} nodes, scans {}\n", args.nodes, args.scans);
     text.push_str(match args.keys {
         Some(_) => "load file keys column \"COLUMN\"\n",
@@ -134,8 +134,12 @@ fn text(args: &Place, strategy: &str) -> String {
     text
 }
 
-fn found(args: &Place, strategy: &str, files: &Rc<Files>) -> Result<Found, PlaceError> {
-    let text = text(args, strategy);
+fn analyze(
+    args: &PlaceArgs,
+    strategy: &str,
+    files: &Rc<Files>,
+) -> Result<StrategyReport, PlaceError> {
+    let text = scenario_source(args, strategy);
     let mut session = Session::open_with(LABS, &text, files.clone());
     let problems: String = session
         .diagnostics()
@@ -144,37 +148,38 @@ fn found(args: &Place, strategy: &str, files: &Rc<Files>) -> Result<Found, Place
             let span = (it.start as usize, it.end as usize);
             let suggestion = it.suggestion.as_deref();
             let (file, message) = ("<options>", it.message.as_str());
-            Mark { file, text: &text, span, severity: "error", message, suggestion }.shown()
+            SourceDiagnostic { file, text: &text, span, severity: "error", message, suggestion }
+                .render()
         })
         .collect();
     if !problems.is_empty() {
         return Err(PlaceError::InvalidOptions { diagnostics: problems });
     }
-    let nothing = || PlaceError::UnsupportedStrategy(strategy.into());
-    let before = placement::screen::survey_of(session.site(0)).ok_or_else(nothing)?;
+    let unsupported = || PlaceError::UnsupportedStrategy(strategy.into());
+    let before = placement::views::analysis_view(session.site(0)).ok_or_else(unsupported)?;
     while !session.compute(100_000) {}
     session.seek(session.end());
-    let after = placement::screen::survey_of(session.site(0)).ok_or_else(nothing)?;
-    let row = placement::screen::row(session.site(0)).ok_or_else(nothing)?;
-    let nanos = (0..5)
+    let after = placement::views::analysis_view(session.site(0)).ok_or_else(unsupported)?;
+    let row = placement::views::comparison_row(session.site(0)).ok_or_else(unsupported)?;
+    let lookup_ns = (0..5)
         .map(|_| {
             let started = Instant::now();
             let (count, _) =
-                std::hint::black_box(placement::screen::lookups(session.site(0), LOOKUPS));
+                std::hint::black_box(placement::views::benchmark_lookups(session.site(0), LOOKUPS));
             started.elapsed().as_nanos() as f64 / count.max(1) as f64
         })
         .fold(f64::MAX, f64::min);
-    Ok(Found { strategy: strategy.to_owned(), before, after, row, nanos })
+    Ok(StrategyReport { strategy: strategy.to_owned(), before, after, row, lookup_ns })
 }
 
-impl Found {
-    fn moved(&self) -> f64 {
-        self.after.moved_all as f64 / f64::from(self.after.keys.max(1))
+impl StrategyReport {
+    fn moved_fraction(&self) -> f64 {
+        self.after.total_moved as f64 / f64::from(self.after.keys.max(1))
     }
 
     fn json(&self) -> Value {
-        let holdings = |fact: &SurveyFact| -> BTreeMap<String, Value> {
-            let nodes = fact.nodes.iter().map(|node| {
+        let holdings = |view: &AnalysisView| -> BTreeMap<String, Value> {
+            let nodes = view.nodes.iter().map(|node| {
                 let share = f64::from(node.share) / 1e6;
                 (node.name.clone(), json!({ "keys": node.keys, "arc": share }))
             });
@@ -187,21 +192,21 @@ impl Found {
             "keys": self.after.keys,
             "before": holdings(&self.before),
             "after": holdings(&self.after),
-            "moved": self.moved(),
-            "expected": self.after.expected_all as f64 / 1e6,
+            "moved": self.moved_fraction(),
+            "expected": self.after.total_expected as f64 / 1e6,
             "balance": cell(0),
             "spread": cell(1),
             "moved_if_one_joins": cell(2),
             "moved_if_one_leaves": cell(3),
             "fan_out": cell(4),
             "memory_bytes": cell(5),
-            "lookup_ns": self.nanos,
+            "lookup_ns": self.lookup_ns,
         })
     }
 }
 
-fn table(found: &[Found]) -> String {
-    let heads = [
+fn render_table(reports: &[StrategyReport]) -> String {
+    let headers = [
         "strategy",
         "keys",
         "moved",
@@ -215,21 +220,21 @@ fn table(found: &[Found]) -> String {
         "lookup",
     ];
     let percent = |share: f64| format!("{:.1} %", share * 100.0);
-    let mut rows: Vec<Vec<String>> = vec![heads.map(String::from).to_vec()];
-    for one in found {
-        let expected = one.after.expected_all as f64 / 1e6;
+    let mut rows: Vec<Vec<String>> = vec![headers.map(String::from).to_vec()];
+    for one in reports {
+        let expected = one.after.total_expected as f64 / 1e6;
         let mut row = vec![
             one.strategy.clone(),
             one.after.keys.to_string(),
-            percent(one.moved()),
+            percent(one.moved_fraction()),
             // Explicit assignment has no theoretical expectation.
             if expected > 0.0 { percent(expected) } else { String::from("–") },
         ];
-        row.extend(one.row.cells.iter().map(shardlab::session::number::Number::shown));
-        row.push(format!("{:.0} ns", one.nanos));
+        row.extend(one.row.cells.iter().map(shardlab::session::metric_source::Number::format));
+        row.push(format!("{:.0} ns", one.lookup_ns));
         rows.push(row);
     }
-    let widths: Vec<usize> = (0..heads.len())
+    let widths: Vec<usize> = (0..headers.len())
         .map(|at| rows.iter().map(|row| row[at].chars().count()).max().unwrap_or(0))
         .collect();
     let mut text = String::new();

@@ -61,7 +61,7 @@ fn parse_number<T: FromStr<Err = ParseIntError>>(text: &str) -> Result<T, Syntax
 
 /// Arguments of `shardlab rebalance`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Rebalance {
+pub struct RebalanceArgs {
     /// Cluster description with lines `group NAME [CAPACITY] [zone ZONE]`, `shards OWNER*COUNT...`
     /// and `shard OWNER... [cost COST] [not GROUP...]` (one owner per replica). The default
     /// capacity is 100.
@@ -69,50 +69,50 @@ pub struct Rebalance {
 }
 
 #[derive(Debug, Default)]
-struct Described {
+struct ClusterDescription {
     groups: Vec<(String, Host)>,
     zones: Vec<String>,
     /// Owners index into `groups` followed by `removed_groups`.
     replicas: Vec<Replica>,
     shards: u32,
     /// Whether any `shard` line was used, which selects the cost-based balancer.
-    differs: bool,
+    heterogeneous: bool,
     /// Owners without a `group` line.
-    gone: Vec<String>,
+    removed_groups: Vec<String>,
 }
 
 /// Input size limit. The lower `DIFFERENT_MAX` applies to the cost-based balancer.
 const SHARDS_MAX: usize = 1_000_000;
 const DIFFERENT_MAX: usize = 10_000;
 
-impl Described {
-    fn read(text: &str) -> Result<Self, RebalanceError> {
-        let mut described = Self::default();
+impl ClusterDescription {
+    fn parse(text: &str) -> Result<Self, RebalanceError> {
+        let mut cluster = Self::default();
         // Two passes, so that groups may be declared after use.
-        for of_groups in [true, false] {
+        for group_pass in [true, false] {
             for (number, line) in (1..).zip(text.lines()) {
-                let words: Vec<&str> =
+                let tokens: Vec<&str> =
                     line.split('#').next().unwrap_or_default().split_whitespace().collect();
-                let read = match words.split_first() {
-                    Some((&"group", rest)) if of_groups => described.group(rest),
-                    Some((&"shards", rest)) if !of_groups => {
-                        rest.iter().try_for_each(|it| described.many(it))
+                let read = match tokens.split_first() {
+                    Some((&"group", rest)) if group_pass => cluster.parse_group(rest),
+                    Some((&"shards", rest)) if !group_pass => {
+                        rest.iter().try_for_each(|it| cluster.parse_shard_run(it))
                     }
-                    Some((&"shard", rest)) if !of_groups => described.shard(rest),
+                    Some((&"shard", rest)) if !group_pass => cluster.parse_shard(rest),
                     None | Some((&("group" | "shards" | "shard"), _)) => Ok(()),
                     Some((other, _)) => Err(SyntaxError::UnknownKeyword((*other).into())),
                 };
                 read.map_err(|source| RebalanceError::Syntax { line: number, source })?;
             }
         }
-        if described.differs && described.replicas.len() > DIFFERENT_MAX {
-            return Err(RebalanceError::TooManyReplicas(described.replicas.len()));
+        if cluster.heterogeneous && cluster.replicas.len() > DIFFERENT_MAX {
+            return Err(RebalanceError::TooManyReplicas(cluster.replicas.len()));
         }
-        Ok(described)
+        Ok(cluster)
     }
 
-    fn group(&mut self, words: &[&str]) -> Result<(), SyntaxError> {
-        let (name, capacity, zone) = match *words {
+    fn parse_group(&mut self, tokens: &[&str]) -> Result<(), SyntaxError> {
+        let (name, capacity, zone) = match *tokens {
             [name] => (name, "100", ""),
             [name, capacity] => (name, capacity, ""),
             [name, "zone", zone] => (name, "100", zone),
@@ -130,7 +130,7 @@ impl Described {
     }
 
     /// Reads `g1*6`.
-    fn many(&mut self, word: &str) -> Result<(), SyntaxError> {
+    fn parse_shard_run(&mut self, word: &str) -> Result<(), SyntaxError> {
         let (name, count) = word.split_once('*').unwrap_or((word, "1"));
         if word.parse::<u64>().is_ok() && self.groups.iter().all(|it| it.0 != word) {
             return Err(SyntaxError::MissingOwner(word.into()));
@@ -146,42 +146,47 @@ impl Described {
     }
 
     /// Reads `g1 g2 cost 5 not g3`.
-    fn shard(&mut self, words: &[&str]) -> Result<(), SyntaxError> {
+    fn parse_shard(&mut self, tokens: &[&str]) -> Result<(), SyntaxError> {
         let (owners, rest) =
-            words.split_at(words.iter().take_while(|it| !["cost", "not"].contains(it)).count());
+            tokens.split_at(tokens.iter().take_while(|it| !["cost", "not"].contains(it)).count());
         let (cost, rest) = match rest {
             ["cost", cost, rest @ ..] => (parse_number(cost)?, rest),
             rest => (1, rest),
         };
-        let barred = match rest {
+        let excluded = match rest {
             [] if !owners.is_empty() => rest,
-            ["not", barred @ ..] if !owners.is_empty() => barred,
+            ["not", excluded @ ..] if !owners.is_empty() => excluded,
             _ => return Err(SyntaxError::Shard),
         };
-        let place = |name: &&str| {
+        let group_index = |name: &&str| {
             self.groups
                 .iter()
                 .position(|it| it.0 == *name)
                 .ok_or_else(|| SyntaxError::UnknownGroup((*name).into()))
         };
-        let barred: Vec<usize> = barred.iter().map(place).collect::<Result<_, _>>()?;
-        self.differs = true;
-        self.add(owners, cost, &barred);
+        let excluded: Vec<usize> = excluded.iter().map(group_index).collect::<Result<_, _>>()?;
+        self.heterogeneous = true;
+        self.add(owners, cost, &excluded);
         Ok(())
     }
 
-    fn add(&mut self, owners: &[&str], cost: u32, barred: &[usize]) {
+    fn add(&mut self, owners: &[&str], cost: u32, excluded: &[usize]) {
         for name in owners {
-            let host = (*name != "-").then(|| self.place(name));
-            self.replicas.push(Replica { shard: self.shards, host, cost, barred: barred.to_vec() });
+            let host = (*name != "-").then(|| self.group_index(name));
+            self.replicas.push(Replica {
+                shard: self.shards,
+                host,
+                cost,
+                excluded_hosts: excluded.to_vec(),
+            });
         }
         self.shards += 1;
     }
 
     /// The number of moves is minimal if all shards are uniform.
-    fn after(&self) -> Vec<Option<usize>> {
+    fn new_owners(&self) -> Vec<Option<usize>> {
         let hosts: Vec<Host> = self.groups.iter().map(|it| it.1).collect();
-        if self.differs {
+        if self.heterogeneous {
             return balance(&self.replicas, &hosts);
         }
         let members: Vec<_> =
@@ -189,15 +194,15 @@ impl Described {
         rebalance(&self.replicas.iter().map(|it| it.host).collect::<Vec<_>>(), &members)
     }
 
-    fn place(&mut self, name: &str) -> usize {
+    fn group_index(&mut self, name: &str) -> usize {
         if let Some(at) = self.groups.iter().position(|(known, _)| known == name) {
             return at;
         }
-        let known = self.gone.iter().position(|known| known == name);
+        let known = self.removed_groups.iter().position(|known| known == name);
         self.groups.len()
             + known.unwrap_or_else(|| {
-                self.gone.push(name.to_owned());
-                self.gone.len() - 1
+                self.removed_groups.push(name.to_owned());
+                self.removed_groups.len() - 1
             })
     }
 
@@ -205,43 +210,46 @@ impl Described {
         let Some(owner) = owner else { return "nobody" };
         match self.groups.get(owner) {
             Some((name, _)) => name,
-            None => &self.gone[owner - self.groups.len()],
+            None => &self.removed_groups[owner - self.groups.len()],
         }
     }
 }
 
 /// Lists the moves and each group's load before and after.
-pub fn balanced(text: &str) -> Result<String, RebalanceError> {
-    let described = Described::read(text)?;
-    let after = described.after();
-    let all = || described.replicas.iter().zip(&after);
-    let mut said = String::new();
+pub fn render_plan(text: &str) -> Result<String, RebalanceError> {
+    let cluster = ClusterDescription::parse(text)?;
+    let after = cluster.new_owners();
+    let all = || cluster.replicas.iter().zip(&after);
+    let mut output = String::new();
     let mut moves = 0;
     for (replica, to) in all().filter(|(it, to)| it.host != **to || to.is_none()) {
-        let (from, name) = (described.name(replica.host), described.name(*to));
+        let (from, name) = (cluster.name(replica.host), cluster.name(*to));
         let why = if to.is_none() { ", as no group may have it" } else { "" };
-        let _ = writeln!(said, "s{}: {from} -> {name}{why}", replica.shard);
+        let _ = writeln!(output, "s{}: {from} -> {name}{why}", replica.shard);
         moves += usize::from(to.is_some());
     }
-    let what = if after.len() == described.shards as usize { "shards" } else { "replicas" };
-    let _ = writeln!(said, "{moves} of {} {what} move.", after.len());
-    for (group, (name, Host { capacity, .. })) in described.groups.iter().enumerate() {
-        let (mut had, mut has) = (0, 0);
+    let what = if after.len() == cluster.shards as usize { "shards" } else { "replicas" };
+    let _ = writeln!(output, "{moves} of {} {what} move.", after.len());
+    for (group, (name, Host { capacity, .. })) in cluster.groups.iter().enumerate() {
+        let (mut load_before, mut load_after) = (0, 0);
         for (replica, to) in all() {
-            had += u64::from(replica.host == Some(group)) * u64::from(replica.cost);
-            has += u64::from(*to == Some(group)) * u64::from(replica.cost);
+            load_before += u64::from(replica.host == Some(group)) * u64::from(replica.cost);
+            load_after += u64::from(*to == Some(group)) * u64::from(replica.cost);
         }
-        let _ = writeln!(said, "{name} (capacity {capacity} %): {had} before, {has} after");
+        let _ = writeln!(
+            output,
+            "{name} (capacity {capacity} %): {load_before} before, {load_after} after"
+        );
     }
-    for name in &described.gone {
-        let _ = writeln!(said, "{name} has no group line, so it leaves.");
+    for name in &cluster.removed_groups {
+        let _ = writeln!(output, "{name} has no group line, so it leaves.");
     }
-    Ok(said)
+    Ok(output)
 }
 
 /// Prints the moves.
-pub fn run(args: &Rebalance) -> Result<bool, RebalanceError> {
-    print!("{}", balanced(&fs::read(&args.file)?)?);
+pub fn run(args: &RebalanceArgs) -> Result<bool, RebalanceError> {
+    print!("{}", render_plan(&fs::read(&args.file)?)?);
     Ok(true)
 }
 
@@ -251,41 +259,44 @@ mod tests {
     use crate::error::describe;
 
     #[test]
-    fn a_newcomer_gets_its_share_and_nothing_else_moves() {
-        let said = balanced("group a\ngroup b\ngroup c # new\nshards a*5 b*4").expect("it reads");
-        assert_eq!(said.lines().filter(|line| line.ends_with("-> c")).count(), 3);
-        assert!(said.contains("3 of 9 shards move."), "{said}");
-        assert!(said.contains("c (capacity 100 %): 0 before, 3 after"), "{said}");
+    fn moves_only_to_new_group() {
+        let output =
+            render_plan("group a\ngroup b\ngroup c # new\nshards a*5 b*4").expect("it reads");
+        assert_eq!(output.lines().filter(|line| line.ends_with("-> c")).count(), 3);
+        assert!(output.contains("3 of 9 shards move."), "{output}");
+        assert!(output.contains("c (capacity 100 %): 0 before, 3 after"), "{output}");
     }
 
     #[test]
-    fn costs_bans_and_zones_count() {
+    fn respects_costs_exclusions_and_zones() {
         let groups = "group a zone x\ngroup b zone x\ngroup c zone y\n";
-        let said = |shards: &str| {
-            balanced(&format!("{groups}{shards}")).unwrap_or_else(|error| describe(&error))
+        let output = |shards: &str| {
+            render_plan(&format!("{groups}{shards}")).unwrap_or_else(|error| describe(&error))
         };
-        assert!(said("shard a b").starts_with("s0: a -> c\n1 of 2 replicas move."));
-        assert!(said("shard a b not c").starts_with("0 of 2"));
-        assert!(said("shard a not a b c").starts_with("s0: a -> nobody, as no group may have it"));
+        assert!(output("shard a b").starts_with("s0: a -> c\n1 of 2 replicas move."));
+        assert!(output("shard a b not c").starts_with("0 of 2"));
+        assert!(
+            output("shard a not a b c").starts_with("s0: a -> nobody, as no group may have it")
+        );
         let twice = "group a\ngroup b\ngroup c\nshard a cost 2\nshard b a cost 3\nshard b a cost 2";
-        assert!(balanced(twice).is_ok_and(|said| said.contains("1 of 5 replicas move")));
-        let heavy = said("shard a cost 6 not b c\nshards a*12");
+        assert!(render_plan(twice).is_ok_and(|output| output.contains("1 of 5 replicas move")));
+        let heavy = output("shard a cost 6 not b c\nshards a*12");
         assert_eq!(heavy.matches(", 6 after").count(), 3, "{heavy}");
-        assert_eq!(said("shard a not d"), "line 4: unknown group `d`");
+        assert_eq!(output("shard a not d"), "line 4: unknown group `d`");
     }
 
     #[test]
-    fn who_has_left_and_who_has_nobody_is_named() {
-        let said = balanced("group a\nshards a old -").expect("it reads");
-        assert!(said.contains("s1: old -> a\ns2: nobody -> a"), "{said}");
-        assert!(said.ends_with("old has no group line, so it leaves.\n"), "{said}");
+    fn reports_removed_groups_and_unassigned_shards() {
+        let output = render_plan("group a\nshards a old -").expect("it reads");
+        assert!(output.contains("s1: old -> a\ns2: nobody -> a"), "{output}");
+        assert!(output.ends_with("old has no group line, so it leaves.\n"), "{output}");
         assert!(
-            describe(&balanced("group a\nshards 10").expect_err("nobody is named"))
+            describe(&render_plan("group a\nshards 10").expect_err("nobody is named"))
                 .contains("-*10")
         );
-        assert!(describe(&balanced("shart a").expect_err("it is wrong")).contains("line 1"));
+        assert!(describe(&render_plan("shart a").expect_err("it is wrong")).contains("line 1"));
         assert!(
-            describe(&balanced("shards a*9999999").expect_err("too many")).contains("more than")
+            describe(&render_plan("shards a*9999999").expect_err("too many")).contains("more than")
         );
     }
 }

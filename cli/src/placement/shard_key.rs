@@ -4,10 +4,10 @@ use std::io::Read;
 use std::path::PathBuf;
 
 use serde_json::json;
-use shardlab::placement::choice::{self, Candidate, Sample, Wish};
+use shardlab::placement::shard_key::{self, Candidate, ShardingRequirements, TableSample};
 
 use crate::fs;
-use crate::scenario::report::aligned;
+use crate::scenario::report::format_table;
 
 /// A table could not be analyzed.
 #[derive(Debug, thiserror::Error)]
@@ -22,15 +22,15 @@ pub enum ShardKeyError {
     Queries { reason: String },
 }
 
-const PIECE: usize = 1 << 20;
+const CHUNK_BYTES: usize = 1 << 20;
 
 /// Arguments of `shardlab key`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Key {
+pub struct KeyArgs {
     /// CSV file with a header row, or `-` for standard input.
     file: PathBuf,
     /// Current number of nodes.
-    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=i64::from(choice::NODES_MAX)))]
+    #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=i64::from(shard_key::MAX_NODES)))]
     nodes: u32,
     /// Number of nodes after resharding; one more by default.
     #[arg(long)]
@@ -47,91 +47,92 @@ pub struct Key {
 }
 
 /// Evaluates the candidate keys and prints them, best first.
-pub fn key(args: &Key) -> Result<bool, ShardKeyError> {
+pub fn key(args: &KeyArgs) -> Result<bool, ShardKeyError> {
     let mut file = fs::open(&args.file)?;
-    let (mut sample, mut piece) = (None::<Sample>, Vec::with_capacity(PIECE));
+    let (mut sample, mut chunk) = (None::<TableSample>, Vec::with_capacity(CHUNK_BYTES));
     loop {
-        piece.clear();
+        chunk.clear();
         let read = (&mut file)
-            .take(PIECE as u64)
-            .read_to_end(&mut piece)
+            .take(CHUNK_BYTES as u64)
+            .read_to_end(&mut chunk)
             .map_err(fs::read_error(&args.file))?;
-        let sample = sample.get_or_insert_with(|| Sample::new(&piece));
-        sample.read(&piece, read == 0);
-        if sample.underway() > PIECE {
+        let sample = sample.get_or_insert_with(|| TableSample::new(&chunk));
+        sample.read(&chunk, read == 0);
+        if sample.pending_bytes() > CHUNK_BYTES {
             return Err(ShardKeyError::UnterminatedField(args.file.clone()));
         }
         if read == 0 {
             break;
         }
     }
-    let sample = sample.filter(|sample| sample.kept() > 0);
+    let sample = sample.filter(|sample| sample.sampled_rows() > 0);
     let empty = || ShardKeyError::EmptyTable(args.file.clone());
     let sample = sample.ok_or_else(empty)?;
-    let (assumed, asked) = match &args.queries {
-        Some(asked) => (false, asked.clone()),
-        None => (true, choice::usual(&sample.names)),
+    let (assumed, query_mix) = match &args.queries {
+        Some(query_mix) => (false, query_mix.clone()),
+        None => (true, shard_key::guess_queries(&sample.names)),
     };
-    let queries = choice::queries(&asked, &sample.names)
+    let queries = shard_key::parse_queries(&query_mix, &sample.names)
         .map_err(|reason| ShardKeyError::Queries { reason })?;
 
     let then = args.then.unwrap_or(args.nodes + 1);
-    let wanted = Wish { nodes: args.nodes, then, queries, guessed: assumed };
-    let columns = choice::candidates(sample.names.len(), &wanted.queries, args.pairs);
+    let workload =
+        ShardingRequirements { nodes: args.nodes, target_nodes: then, queries, guessed: assumed };
+    let columns = shard_key::candidates(sample.names.len(), &workload.queries, args.pairs);
     let candidates: Vec<Candidate> =
-        columns.iter().filter_map(|one| choice::measure(&sample, one, &wanted)).collect();
-    let advice = choice::advise(&candidates, &sample.names, &wanted).ok_or_else(empty)?;
-    let named = |at: usize| choice::name(&candidates[at], &sample.names);
+        columns.iter().filter_map(|one| shard_key::measure(&sample, one, &workload)).collect();
+    let advice = shard_key::advise(&candidates, &sample.names, &workload).ok_or_else(empty)?;
+    let named = |at: usize| shard_key::candidate_name(&candidates[at], &sample.names);
     if args.json {
         let candidate = |at: &usize| {
             let it = &candidates[*at];
             json!({
                 "key": named(*at), "distinct": it.distinct, "top": it.top.0, "top_share": it.top.1,
-                "balance": it.balance, "asked": it.asked, "alone": it.alone, "busiest": it.busiest, "moved": it.moved,
-                "rises": it.rises, "fault": choice::fault(it, &wanted),
+                "balance": it.imbalance, "asked": it.mean_fan_out, "alone": it.single_node_share, "busiest": it.peak_query_share, "moved": it.moved,
+                "rises": it.is_monotonic, "fault": shard_key::describe_flaw(it, &workload),
             })
         };
-        let all: Vec<_> = advice.order.iter().map(candidate).collect();
+        let all: Vec<_> = advice.ranking.iter().map(candidate).collect();
         println!(
             "{}",
             json!({
-                "rows": sample.seen, "measured": sample.kept(), "queries": asked, "sound": advice.is_sound,
-                "head": advice.head, "reasons": advice.reasons, "steps": advice.steps, "overturns": advice.overturns, "candidates": all,
+                "rows": sample.total_rows, "measured": sample.sampled_rows(), "queries": query_mix, "sound": advice.is_sound,
+                "head": advice.headline, "reasons": advice.reasons, "steps": advice.steps, "overturns": advice.caveats, "candidates": all,
             })
         );
         return Ok(true);
     }
-    println!("{}", advice.head);
-    for words in advice.reasons.iter().chain(&advice.steps).chain(&advice.overturns) {
-        println!("  {words}");
+    println!("{}", advice.headline);
+    for sentence in advice.reasons.iter().chain(&advice.steps).chain(&advice.caveats) {
+        println!("  {sentence}");
     }
-    let exact = match sample.is_whole() {
-        true => format!("All {} rows were measured.", sample.seen),
+    let exact = match sample.is_complete() {
+        true => format!("All {} rows were measured.", sample.total_rows),
         false => format!(
             "{} of {} rows were measured, drawn by lot: a share is within 0.3 % of the whole table's.",
-            sample.kept(),
-            sample.seen
+            sample.sampled_rows(),
+            sample.total_rows
         ),
     };
-    println!("\n{exact} {}: {asked}.\n", if assumed { "Queries, assumed" } else { "Queries" });
-    let head =
+    println!("\n{exact} {}: {query_mix}.\n", if assumed { "Queries, assumed" } else { "Queries" });
+    let header =
         ["key", "values", "top value", "its rows", "max/mean", "nodes/query", "busiest", "moved"];
-    let mut lines = vec![head.map(String::from).to_vec()];
-    lines.extend(advice.order.iter().map(|at| {
+    let mut lines = vec![header.map(String::from).to_vec()];
+    lines.extend(advice.ranking.iter().map(|at| {
         let it = &candidates[*at];
         let mut line = vec![
             named(*at),
             it.distinct.to_string(),
             it.top.0.clone(),
             format!("{:.1} %", it.top.1 * 100.0),
-            format!("{:.2}", it.balance),
-            format!("{:.1}", it.asked),
-            format!("{:.0} %", it.busiest * 100.0),
+            format!("{:.2}", it.imbalance),
+            format!("{:.1}", it.mean_fan_out),
+            format!("{:.0} %", it.peak_query_share * 100.0),
             format!("{:.0} %", it.moved * 100.0),
         ];
-        line.extend(choice::fault(it, &wanted));
+        line.extend(shard_key::describe_flaw(it, &workload));
         line
     }));
-    print!("{}", aligned(&lines));
+    print!("{}", format_table(&lines));
     Ok(true)
 }

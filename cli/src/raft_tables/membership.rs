@@ -4,63 +4,67 @@ use std::collections::BTreeMap;
 
 use shardlab::base::NodeId;
 use shardlab::raft::Membership;
-use shardlab::raft::membership::{Change, Invalid};
+use shardlab::raft::membership::{MembershipChange, MembershipError};
 
-use super::parser::Entry;
+use super::parser::TestEntry;
 use super::{EntryError, unexpected};
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Members {
+pub(super) struct MembershipHarness {
     members: Membership,
-    next: BTreeMap<NodeId, u64>,
+    next_index: BTreeMap<NodeId, u64>,
     /// Commands so far: the log grows by one with each.
     count: u64,
 }
 
-impl Members {
-    pub(super) fn say(&mut self, entry: &Entry) -> Result<String, EntryError> {
+impl MembershipHarness {
+    pub(super) fn evaluate(&mut self, entry: &TestEntry) -> Result<String, EntryError> {
         let changes = changes(entry)?;
         self.count += 1;
         let next = match entry.command.as_str() {
-            "simple" => self.members.simple(&changes),
+            "simple" => self.members.simple_change(&changes),
             "enter-joint" => {
                 let auto = entry.argument("autoleave").is_some_and(|it| it == ["true"]);
-                self.members.enter(&changes, auto)
+                self.members.enter_joint(&changes, auto)
             }
             _ if !changes.is_empty() => return Err(EntryError::LeaveWithInput),
-            _ => self.members.leave(),
+            _ => self.members.leave_joint(),
         };
         match next {
             Ok(members) => {
                 self.members = members;
-                Ok(self.picture())
+                Ok(self.render())
             }
-            Err(invalid) => Ok(self.refused(invalid, &entry.command).into()),
+            Err(invalid) => Ok(self.error_message(invalid, &entry.command).into()),
         }
     }
 
     /// etcd's wording for a rejected change.
-    fn refused(&self, invalid: Invalid, command: &str) -> &'static str {
+    fn error_message(&self, invalid: MembershipError, command: &str) -> &'static str {
         match invalid {
-            Invalid::Joint if command == "simple" => {
+            MembershipError::AlreadyJoint if command == "simple" => {
                 "can't apply simple config change in joint config"
             }
-            Invalid::Joint => "config is already joint",
-            Invalid::NotJoint => "can't leave a non-joint config",
-            Invalid::NoVoters if self.members.voters.is_empty() && command == "enter-joint" => {
+            MembershipError::AlreadyJoint => "config is already joint",
+            MembershipError::NotJoint => "can't leave a non-joint config",
+            MembershipError::NoVoters
+                if self.members.voters.is_empty() && command == "enter-joint" =>
+            {
                 "can't make a zero-voter config joint"
             }
-            Invalid::NoVoters => "removed all voters",
-            Invalid::TooMany => "more than one voter changed without entering joint config",
+            MembershipError::NoVoters => "removed all voters",
+            MembershipError::RequiresJoint => {
+                "more than one voter changed without entering joint config"
+            }
         }
     }
 
-    fn picture(&mut self) -> String {
+    fn render(&mut self) -> String {
         let members = &self.members;
         let from = (self.count - 1).max(1);
-        self.next.retain(|node, _| members.contains(*node));
-        for node in members.everybody() {
-            self.next.entry(node).or_insert(from);
+        self.next_index.retain(|node, _| members.contains(*node));
+        for node in members.all_nodes() {
+            self.next_index.entry(node).or_insert(from);
         }
         let mut text = format!("voters={}", list(&members.voters));
         if members.is_joint() {
@@ -76,7 +80,7 @@ impl Members {
         if members.auto_leave {
             text += " autoleave";
         }
-        for (node, next) in &self.next {
+        for (node, next) in &self.next_index {
             let learner = if members.learners.contains(node) { " learner" } else { "" };
             text += &format!("\n{}: StateProbe match=0 next={next}{learner}", node.0);
         }
@@ -90,7 +94,7 @@ fn list(nodes: &[NodeId]) -> String {
 }
 
 /// Parses `v1 l2 r3`: add voter, add learner, remove. Node 0 and `u` (update) are no-ops.
-fn changes(entry: &Entry) -> Result<Vec<Change>, EntryError> {
+fn changes(entry: &TestEntry) -> Result<Vec<MembershipChange>, EntryError> {
     let mut changes = Vec::new();
     for word in entry.input.iter().flat_map(|line| line.split_whitespace()) {
         let mut letters = word.chars();
@@ -100,9 +104,9 @@ fn changes(entry: &Entry) -> Result<Vec<Change>, EntryError> {
         let change = match kind {
             _ if node == 0 => continue,
             Some('u') => continue,
-            Some('v') => Change::Voter(NodeId(node)),
-            Some('l') => Change::Learner(NodeId(node)),
-            Some('r') => Change::Remove(NodeId(node)),
+            Some('v') => MembershipChange::Voter(NodeId(node)),
+            Some('l') => MembershipChange::Learner(NodeId(node)),
+            Some('r') => MembershipChange::Remove(NodeId(node)),
             _ => return Err(unexpected("a change such as `v1`", word)),
         };
         changes.push(change);

@@ -6,7 +6,7 @@ mod quorum;
 
 use std::path::PathBuf;
 
-pub use parser::{ParseError, Table};
+pub use parser::{ParseError, TestFile};
 
 use crate::fs;
 
@@ -42,7 +42,7 @@ fn unexpected(expected: &'static str, found: &str) -> EntryError {
 
 /// Arguments of `shardlab tables`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Tables {
+pub struct TablesArgs {
     /// Test files, or directories of `.txt` files.
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
@@ -53,23 +53,23 @@ pub struct Tables {
 pub struct Failure {
     /// The line on which it begins, counted from 1.
     pub line: usize,
-    pub asked: String,
+    pub command: String,
     pub expected: String,
-    pub said: String,
+    pub actual: String,
 }
 
 /// Returns whether all entries pass.
-pub fn tables(args: &Tables) -> Result<bool, TableError> {
+pub fn tables(args: &TablesArgs) -> Result<bool, TableError> {
     let files = files(&args.paths)?;
     let (mut entries, mut failed) = (0, 0);
     for path in &files {
-        let table = Table::of(&fs::read(path)?)
+        let table = TestFile::parse(&fs::read(path)?)
             .map_err(|source| TableError::Parse { path: path.clone(), source })?;
         let failures = check(&table);
         println!("{:<56} {:>4} entries, {} failed", path.display(), table.len(), failures.len());
-        for Failure { line, asked, expected, said } in &failures {
+        for Failure { line, command, expected, actual } in &failures {
             eprintln!(
-                "{}:{line}: {asked}\n  expected:\n{expected}\n  found:\n{said}",
+                "{}:{line}: {command}\n  expected:\n{expected}\n  found:\n{actual}",
                 path.display()
             );
         }
@@ -82,19 +82,19 @@ pub fn tables(args: &Tables) -> Result<bool, TableError> {
 
 /// Runs the entries in order; membership state carries over between them.
 #[must_use]
-pub fn check(table: &Table) -> Vec<Failure> {
-    let mut members = membership::Members::default();
+pub fn check(table: &TestFile) -> Vec<Failure> {
+    let mut members = membership::MembershipHarness::default();
     let mut failures = Vec::new();
     for entry in table.entries() {
-        let said = match entry.command.as_str() {
-            "committed" | "vote" => quorum::say(entry),
-            "simple" | "enter-joint" | "leave-joint" => members.say(entry),
+        let actual = match entry.command.as_str() {
+            "committed" | "vote" => quorum::evaluate(entry),
+            "simple" | "enter-joint" | "leave-joint" => members.evaluate(entry),
             other => Err(unexpected("a quorum or membership command", other)),
         };
-        let said = said.unwrap_or_else(|problem| format!("error: {problem}"));
-        if said.trim_end() != entry.expected.trim_end() {
-            let (line, asked) = (entry.line, entry.asked());
-            failures.push(Failure { line, asked, expected: entry.expected.clone(), said });
+        let actual = actual.unwrap_or_else(|problem| format!("error: {problem}"));
+        if actual.trim_end() != entry.expected.trim_end() {
+            let (line, command) = (entry.line, entry.command_line());
+            failures.push(Failure { line, command, expected: entry.expected.clone(), actual });
         }
     }
     failures

@@ -12,12 +12,12 @@ pub enum ParseError {
 }
 
 #[derive(Debug, Clone)]
-pub struct Table {
-    entries: Vec<Entry>,
+pub struct TestFile {
+    entries: Vec<TestEntry>,
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Entry {
+pub(super) struct TestEntry {
     /// The line of the command, counted from 1.
     pub(super) line: usize,
     pub(super) command: String,
@@ -27,13 +27,13 @@ pub(super) struct Entry {
     pub(super) expected: String,
 }
 
-impl Entry {
+impl TestEntry {
     pub(super) fn argument(&self, name: &str) -> Option<&[String]> {
         let found = self.arguments.iter().find(|(known, _)| known == name)?;
         Some(&found.1)
     }
 
-    pub(super) fn asked(&self) -> String {
+    pub(super) fn command_line(&self) -> String {
         let mut text = self.command.clone();
         for (name, values) in &self.arguments {
             text += &format!(" {name}=({})", values.join(","));
@@ -46,8 +46,8 @@ impl Entry {
     }
 }
 
-impl Table {
-    pub fn of(text: &str) -> Result<Self, ParseError> {
+impl TestFile {
+    pub fn parse(text: &str) -> Result<Self, ParseError> {
         let mut lines = text.lines().enumerate().peekable();
         let mut entries = Vec::new();
         while let Some((number, line)) = lines.next() {
@@ -56,7 +56,7 @@ impl Table {
                 continue;
             }
             let number = number + 1;
-            let (command, arguments) = command(line, number)?;
+            let (command, arguments) = parse_command(line, number)?;
             let mut input = Vec::new();
             loop {
                 match lines.next() {
@@ -67,23 +67,25 @@ impl Table {
             }
             let mut expected = String::new();
             // Output containing blank lines is enclosed in double separators.
-            let barred = lines.next_if(|(_, line)| *line == "----").is_some();
+            let double_separator = lines.next_if(|(_, line)| *line == "----").is_some();
             loop {
                 match lines.next() {
-                    Some((_, "----")) if barred => {
+                    Some((_, "----")) if double_separator => {
                         lines.next_if(|(_, line)| *line == "----");
                         break;
                     }
-                    Some((_, "")) if !barred => break,
+                    Some((_, "")) if !double_separator => break,
                     Some((_, line)) => {
                         expected += line;
                         expected.push('\n');
                     }
-                    None if barred => return Err(ParseError::MissingSeparator { line: number }),
+                    None if double_separator => {
+                        return Err(ParseError::MissingSeparator { line: number });
+                    }
                     None => break,
                 }
             }
-            entries.push(Entry { line: number, command, arguments, input, expected });
+            entries.push(TestEntry { line: number, command, arguments, input, expected });
         }
         match entries.is_empty() {
             true => Err(ParseError::Empty),
@@ -91,7 +93,7 @@ impl Table {
         }
     }
 
-    pub(super) fn entries(&self) -> &[Entry] {
+    pub(super) fn entries(&self) -> &[TestEntry] {
         &self.entries
     }
 
@@ -110,7 +112,7 @@ impl Table {
 type Command = (String, Vec<(String, Vec<String>)>);
 
 /// `name key=value key=(value, value)`.
-fn command(line: &str, number: usize) -> Result<Command, ParseError> {
+fn parse_command(line: &str, number: usize) -> Result<Command, ParseError> {
     let (name, mut rest) = line.split_once(' ').unwrap_or((line, ""));
     let mut arguments = Vec::new();
     while !rest.trim().is_empty() {

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 use shardlab::base::Rng;
-use shardlab::check::{History, Input, Output, Record};
+use shardlab::check::{History, HistoryRecorder, Input, Output};
 
 /// A workload of Maelstrom.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -21,22 +21,22 @@ pub(super) enum Workload {
 const WRITES_PER_KEY: u64 = 32;
 
 #[derive(Clone, Copy)]
-pub(super) struct Wanted {
+pub(super) struct LoadConfig {
     /// Total operations per second.
     pub rate: f64,
     pub keys: u32,
     pub workload: Workload,
 }
 
-const PATIENCE: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 struct Client {
     name: String,
     /// Incremented after an unknown outcome: as in Jepsen, the client continues as a new process.
-    life: u32,
+    incarnation: u32,
     next: Instant,
     /// Message ID, send time, and whether the request is a read.
-    waits: Option<(u64, Instant, bool)>,
+    pending: Option<(u64, Instant, bool)>,
     count: u64,
 }
 
@@ -44,10 +44,10 @@ struct Client {
 pub(super) struct Clients {
     clients: Vec<Client>,
     nodes: Vec<String>,
-    wanted: Wanted,
+    config: LoadConfig,
     rng: Rng,
-    record: Record,
-    moment: u32,
+    recorder: HistoryRecorder,
+    logical_time: u32,
     lines: Vec<String>,
     /// Completions by type: ok, fail, info.
     counts: [u64; 3],
@@ -56,22 +56,22 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    pub(super) fn new(count: u32, nodes: &[String], wanted: Wanted, seed: u64) -> Self {
+    pub(super) fn new(count: u32, nodes: &[String], config: LoadConfig, seed: u64) -> Self {
         let now = Instant::now();
         let clients = (1..=count).map(|number| Client {
             name: format!("c{number}"),
-            life: 0,
+            incarnation: 0,
             next: now,
-            waits: None,
+            pending: None,
             count: 0,
         });
         Self {
             clients: clients.collect(),
             nodes: nodes.to_vec(),
-            wanted,
+            config,
             rng: Rng::derive(seed, 2),
-            record: Record::new(None),
-            moment: 0,
+            recorder: HistoryRecorder::new(None),
+            logical_time: 0,
             lines: Vec::new(),
             counts: [0; 3],
             written: 0,
@@ -80,41 +80,41 @@ impl Clients {
 
     /// Number of outstanding requests.
     pub(super) fn waiting(&self) -> usize {
-        self.clients.iter().filter(|client| client.waits.is_some()).count()
+        self.clients.iter().filter(|client| client.pending.is_some()).count()
     }
 
-    pub(super) fn ended(&self) -> u64 {
+    pub(super) fn completed(&self) -> u64 {
         self.counts.iter().sum()
     }
 
-    pub(super) fn due(&self) -> Option<Instant> {
-        let due = |client: &Client| match client.waits {
-            Some((_, since, _)) => since + PATIENCE,
+    pub(super) fn next_deadline(&self) -> Option<Instant> {
+        let next_deadline = |client: &Client| match client.pending {
+            Some((_, since, _)) => since + REQUEST_TIMEOUT,
             None => client.next,
         };
-        self.clients.iter().map(due).min()
+        self.clients.iter().map(next_deadline).min()
     }
 
-    pub(super) fn work(&mut self, now: Instant) -> Vec<Json> {
+    pub(super) fn issue_requests(&mut self, now: Instant) -> Vec<Json> {
         let mut messages = Vec::new();
-        let every = self.clients.len() as f64 / self.wanted.rate;
+        let interval = self.clients.len() as f64 / self.config.rate;
         for at in 0..self.clients.len() {
-            if self.clients[at].waits.is_some() || self.clients[at].next > now {
+            if self.clients[at].pending.is_some() || self.clients[at].next > now {
                 continue;
             }
-            let spread = 0.5 + self.rng.below(1_000) as f64 / 1_000.0;
-            self.clients[at].next = now + Duration::from_secs_f64((every * spread).min(3_600.0));
-            messages.push(match self.wanted.workload {
-                Workload::LinKv => self.ask(at, now),
-                Workload::TxnListAppend => self.transact(at, now, "append"),
-                Workload::TxnRwRegister => self.transact(at, now, "w"),
+            let jitter = 0.5 + self.rng.below(1_000) as f64 / 1_000.0;
+            self.clients[at].next = now + Duration::from_secs_f64((interval * jitter).min(3_600.0));
+            messages.push(match self.config.workload {
+                Workload::LinKv => self.kv_request(at, now),
+                Workload::TxnListAppend => self.txn_request(at, now, "append"),
+                Workload::TxnRwRegister => self.txn_request(at, now, "w"),
             });
         }
         messages
     }
 
-    fn ask(&mut self, at: usize, now: Instant) -> Json {
-        let key = self.rng.below(u64::from(self.wanted.keys));
+    fn kv_request(&mut self, at: usize, now: Instant) -> Json {
+        let key = self.rng.below(u64::from(self.config.keys));
         let (kind, to, from) = match self.rng.below(10) {
             0..5 => ("read", 0, 0),
             5..8 => ("write", self.rng.below(5), 0),
@@ -123,37 +123,38 @@ impl Clients {
         let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
         let client = &mut self.clients[at];
         client.count += 1;
-        client.waits = Some((client.count, now, kind == "read"));
+        client.pending = Some((client.count, now, kind == "read"));
         let mut body = json!({ "type": kind, "msg_id": client.count, "key": key });
-        let word = |record: &mut Record, value: u64| record.word(&value.to_string());
+        let intern =
+            |recorder: &mut HistoryRecorder, value: u64| recorder.intern(&value.to_string());
         let input = match kind {
             "read" => Input::Get,
             "write" => {
                 body["value"] = json!(to);
-                Input::Put(word(&mut self.record, to))
+                Input::Put(intern(&mut self.recorder, to))
             }
             _ => {
                 body["to"] = json!(to);
                 body["from"] = json!(from);
-                Input::Cas(word(&mut self.record, from), word(&mut self.record, to))
+                Input::Cas(intern(&mut self.recorder, from), intern(&mut self.recorder, to))
             }
         };
-        let process = format!("{}.{}", client.name, client.life);
+        let process = format!("{}.{}", client.name, client.incarnation);
         let name = client.name.clone();
-        self.line(&process, "invoke", &body);
-        self.moment += 1;
-        let key = word(&mut self.record, key);
+        self.log_event(&process, "invoke", &body);
+        self.logical_time += 1;
+        let key = intern(&mut self.recorder, key);
         // Cannot fail: a process has one pending operation, and the history is far below the size
         // limit.
-        let _ = self.record.call(&process, key, input, self.moment);
+        let _ = self.recorder.call(&process, key, input, self.logical_time);
         json!({ "src": name, "dest": node, "body": body })
     }
 
     /// Generates a transaction of one to four operations.
-    fn transact(&mut self, at: usize, now: Instant, write: &str) -> Json {
+    fn txn_request(&mut self, at: usize, now: Instant, write: &str) -> Json {
         let parts = (0..self.rng.between(1, 4)).map(|_| {
-            let key = self.written / WRITES_PER_KEY + self.rng.below(self.wanted.keys.into());
-            if self.rng.chance(500_000) {
+            let key = self.written / WRITES_PER_KEY + self.rng.below(self.config.keys.into());
+            if self.rng.bernoulli(500_000) {
                 return json!(["r", key, null]);
             }
             self.written += 1;
@@ -163,74 +164,75 @@ impl Clients {
         let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
         let client = &mut self.clients[at];
         client.count += 1;
-        client.waits = Some((client.count, now, false));
+        client.pending = Some((client.count, now, false));
         let body = json!({ "type": "txn", "msg_id": client.count, "txn": txn });
-        let (name, process) = (client.name.clone(), format!("{}.{}", client.name, client.life));
-        self.line(&process, "invoke", &body);
+        let (name, process) =
+            (client.name.clone(), format!("{}.{}", client.name, client.incarnation));
+        self.log_event(&process, "invoke", &body);
         json!({ "src": name, "dest": node, "body": body })
     }
 
-    pub(super) fn answered(&self) -> u64 {
+    pub(super) fn succeeded(&self) -> u64 {
         self.counts[0]
     }
 
-    pub(super) fn hear(&mut self, message: &Json) {
+    pub(super) fn handle_reply(&mut self, message: &Json) {
         let body = &message["body"];
         let to = message["dest"].as_str().unwrap_or_default();
         let Some(at) = self.clients.iter().position(|client| client.name == to) else { return };
-        let Some((number, _, read)) = self.clients[at].waits else { return };
+        let Some((number, _, read)) = self.clients[at].pending else { return };
         if body["in_reply_to"].as_u64() != Some(number) {
             return;
         }
         let output = match body["type"].as_str().unwrap_or_default() {
-            "read_ok" => Output::Found(self.record.word(&body["value"].to_string())),
+            "read_ok" => Output::Found(self.recorder.intern(&body["value"].to_string())),
             "write_ok" | "cas_ok" | "txn_ok" => Output::Done,
             _ => match body["code"].as_u64() {
                 Some(20) if read => Output::Found(shardlab::check::ABSENT),
                 // A failed compare-and-set still constrains the state.
-                Some(20 | 22) => Output::Differs,
-                Some(1 | 10 | 11 | 12 | 14 | 21 | 30) => Output::Never,
+                Some(20 | 22) => Output::Mismatch,
+                Some(1 | 10 | 11 | 12 | 14 | 21 | 30) => Output::Failed,
                 _ => Output::Unknown,
             },
         };
-        self.end(at, output, body);
+        self.complete(at, output, body);
     }
 
     /// Records timed-out requests as unknown.
-    pub(super) fn give_up(&mut self, now: Instant) {
+    pub(super) fn expire_requests(&mut self, now: Instant) {
         for at in 0..self.clients.len() {
-            let late = |since: Instant| now.saturating_duration_since(since) >= PATIENCE;
-            if self.clients[at].waits.is_some_and(|(_, since, _)| late(since)) {
-                self.end(at, Output::Unknown, &json!({ "type": "timeout" }));
+            let late = |since: Instant| now.saturating_duration_since(since) >= REQUEST_TIMEOUT;
+            if self.clients[at].pending.is_some_and(|(_, since, _)| late(since)) {
+                self.complete(at, Output::Unknown, &json!({ "type": "timeout" }));
             }
         }
     }
 
-    fn end(&mut self, at: usize, output: Output, body: &Json) {
+    fn complete(&mut self, at: usize, output: Output, body: &Json) {
         let client = &mut self.clients[at];
-        client.waits = None;
-        let process = format!("{}.{}", client.name, client.life);
+        client.pending = None;
+        let process = format!("{}.{}", client.name, client.incarnation);
         if output == Output::Unknown {
-            client.life += 1;
+            client.incarnation += 1;
         }
-        let (place, kind) = match output {
+        let (slot, kind) = match output {
             Output::Unknown => (2, "info"),
-            Output::Never | Output::Differs => (1, "fail"),
+            Output::Failed | Output::Mismatch => (1, "fail"),
             _ => (0, "ok"),
         };
-        self.counts[place] += 1;
-        self.moment += 1;
+        self.counts[slot] += 1;
+        self.logical_time += 1;
         // A reply of the wrong type counts as unknown.
-        if self.wanted.workload == Workload::LinKv
-            && self.record.back(&process, output, self.moment).is_err()
+        if self.config.workload == Workload::LinKv
+            && self.recorder.complete(&process, output, self.logical_time).is_err()
         {
-            let _ = self.record.back(&process, Output::Unknown, self.moment);
+            let _ = self.recorder.complete(&process, Output::Unknown, self.logical_time);
         }
-        self.line(&process, kind, body);
+        self.log_event(&process, kind, body);
     }
 
-    fn line(&mut self, process: &str, kind: &str, body: &Json) {
-        let line = match self.wanted.workload {
+    fn log_event(&mut self, process: &str, kind: &str, body: &Json) {
+        let line = match self.config.workload {
             Workload::LinKv => json!({ "process": process, "type": kind, "body": body }),
             // Elle's format.
             _ => json!({ "process": process, "type": kind, "value": body["txn"] }),
@@ -243,12 +245,12 @@ impl Clients {
         &self.lines
     }
 
-    pub(super) fn counts(&self) -> String {
-        let [good, not, unknown] = self.counts;
-        format!("{good} answered, {not} refused or compared in vain, {unknown} not known")
+    pub(super) fn summary(&self) -> String {
+        let [ok, failed, unknown] = self.counts;
+        format!("{ok} answered, {failed} refused or compared in vain, {unknown} not known")
     }
 
     pub(super) fn history(self) -> History {
-        self.record.history()
+        self.recorder.into_history()
     }
 }

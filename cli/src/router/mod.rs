@@ -9,14 +9,14 @@ use std::path::PathBuf;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use client::{Clients, Wanted, Workload};
-use process::{Line, Nodes};
+use client::{Clients, LoadConfig, Workload};
+use process::{NodeOutput, NodeProcesses};
 use serde_json::{Value as Json, json};
 use shardlab::base::Rng;
 use shardlab::check::isolation::LEVELS;
-use shardlab::check::{Budget, Judgement, Object, Verdict};
+use shardlab::check::{Budget, LinearizabilityChecker, ModelKind, Verdict};
 
-use crate::check::elle::judged;
+use crate::check::elle::check_history;
 use crate::{fs, terminal};
 
 /// The run ended without a verdict.
@@ -40,7 +40,7 @@ pub enum RouterError {
 
 /// Arguments of `shardlab route`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Route {
+pub struct RouteArgs {
     /// Node executable; `shardlab node` by default.
     program: Option<PathBuf>,
     /// Arguments for the program.
@@ -88,149 +88,155 @@ pub struct Route {
 }
 
 /// Ordered so that a max-heap yields the earliest delivery first.
-struct Flight {
+struct InFlightMessage {
     due: Instant,
-    number: u64,
+    seq: u64,
     to: String,
     message: Json,
 }
 
-impl PartialEq for Flight {
+impl PartialEq for InFlightMessage {
     fn eq(&self, other: &Self) -> bool {
-        self.number == other.number
+        self.seq == other.seq
     }
 }
-impl Eq for Flight {}
-impl PartialOrd for Flight {
+impl Eq for InFlightMessage {}
+impl PartialOrd for InFlightMessage {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
-impl Ord for Flight {
+impl Ord for InFlightMessage {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (other.due, other.number).cmp(&(self.due, self.number))
+        (other.due, other.seq).cmp(&(self.due, self.seq))
     }
 }
 
 /// The network between the processes.
-struct Wire {
+struct Network {
     rng: Rng,
     latency: f64,
     loss: f64,
     /// One side of the current partition; empty when healed.
-    cut: Vec<String>,
-    flights: BinaryHeap<Flight>,
+    partition: Vec<String>,
+    in_flight: BinaryHeap<InFlightMessage>,
     sent: u64,
     lost: u64,
 }
 
-impl Wire {
+impl Network {
     fn send(&mut self, message: Json) {
         let name = |field: &str| message[field].as_str().unwrap_or_default().to_owned();
         let (from, to) = (name("src"), name("dest"));
-        let inside = from.starts_with('n') && to.starts_with('n');
+        let between_nodes = from.starts_with('n') && to.starts_with('n');
         self.sent += 1;
-        let apart = inside && self.cut.contains(&from) != self.cut.contains(&to);
-        let chance = inside && self.rng.chance((self.loss * 10_000.0) as u32);
-        if apart || chance {
+        let partitioned =
+            between_nodes && self.partition.contains(&from) != self.partition.contains(&to);
+        let dropped = between_nodes && self.rng.bernoulli((self.loss * 10_000.0) as u32);
+        if partitioned || dropped {
             self.lost += 1;
             return;
         }
         // Exponentially distributed latency, as in Maelstrom.
-        let dice = (self.rng.below(1 << 53) as f64 + 1.0) / (1_u64 << 53) as f64;
-        let wait = if inside { -dice.ln() * self.latency } else { 0.0 };
+        let uniform = (self.rng.below(1 << 53) as f64 + 1.0) / (1_u64 << 53) as f64;
+        let wait = if between_nodes { -uniform.ln() * self.latency } else { 0.0 };
         let due = Instant::now() + Duration::from_secs_f64(wait.min(10_000.0) / 1_000.0);
-        self.flights.push(Flight { due, number: self.sent, to, message });
+        self.in_flight.push(InFlightMessage { due, seq: self.sent, to, message });
     }
 }
 
 /// Returns whether the history is valid. An unknown verdict counts as a failure.
-pub fn route(args: &Route) -> Result<bool, RouterError> {
+pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
     let (sender, lines) = mpsc::channel();
-    let mut nodes = Nodes::start(args.program.as_deref(), &args.arguments, args.nodes, &sender)?;
-    let mut wire = Wire {
+    let mut nodes =
+        NodeProcesses::start(args.program.as_deref(), &args.arguments, args.nodes, &sender)?;
+    let mut network = Network {
         rng: Rng::derive(args.seed, 1),
         latency: args.latency.max(0.0),
         loss: args.loss.clamp(0.0, 100.0),
-        cut: Vec::new(),
-        flights: BinaryHeap::new(),
+        partition: Vec::new(),
+        in_flight: BinaryHeap::new(),
         sent: 0,
         lost: 0,
     };
     let names: Vec<String> = nodes.names().map(str::to_owned).collect();
     for name in &names {
         let body = json!({ "type": "init", "msg_id": 1, "node_id": name, "node_ids": names });
-        wire.send(json!({ "src": "c0", "dest": name, "body": body }));
+        network.send(json!({ "src": "c0", "dest": name, "body": body }));
     }
-    let wanted =
-        Wanted { rate: args.rate.clamp(0.1, 10_000.0), keys: args.keys, workload: args.workload };
-    let mut clients = Clients::new(args.clients, &names, wanted, args.seed);
-    let began = Instant::now();
-    let end = began + Duration::from_secs_f64(args.seconds.clamp(1.0, 3_600.0));
+    let load = LoadConfig {
+        rate: args.rate.clamp(0.1, 10_000.0),
+        keys: args.keys,
+        workload: args.workload,
+    };
+    let mut clients = Clients::new(args.clients, &names, load, args.seed);
+    let start = Instant::now();
+    let end = start + Duration::from_secs_f64(args.seconds.clamp(1.0, 3_600.0));
     // Grace period for outstanding requests.
-    let last = end + Duration::from_secs(2);
+    let drain_deadline = end + Duration::from_secs(2);
     let bar = terminal::spinner("route");
-    let mut next_cut = Duration::from_secs_f64(args.cuts.max(0.0));
-    let (mut orders, mut moved) = (0, BTreeSet::new());
+    let mut next_partition = Duration::from_secs_f64(args.cuts.max(0.0));
+    let (mut move_requests, mut moved) = (0, BTreeSet::new());
     loop {
         let now = Instant::now();
         let is_due = args.moves > 0.0
-            && (now - began).as_secs_f64() > args.moves.max(0.01) * f64::from(orders + 1);
-        if is_due && now < end && nodes.ready() {
-            orders += 1;
-            let [shard, group] = [(); 2].map(|()| wire.rng.below(1 << 32));
-            let body = json!({ "type": "move", "msg_id": orders, "shard": shard, "group": group });
+            && (now - start).as_secs_f64() > args.moves.max(0.01) * f64::from(move_requests + 1);
+        if is_due && now < end && nodes.all_ready() {
+            move_requests += 1;
+            let [shard, group] = [(); 2].map(|()| network.rng.below(1 << 32));
+            let body =
+                json!({ "type": "move", "msg_id": move_requests, "shard": shard, "group": group });
             names
                 .iter()
-                .for_each(|name| wire.send(json!({ "src": "c0", "dest": name, "body": body })));
+                .for_each(|name| network.send(json!({ "src": "c0", "dest": name, "body": body })));
         }
-        if now >= last || (now >= end && clients.waiting() == 0) {
+        if now >= drain_deadline || (now >= end && clients.waiting() == 0) {
             break;
         }
-        if args.cuts > 0.0 && now - began >= next_cut {
-            next_cut += Duration::from_secs_f64(args.cuts / 2.0);
-            wire.cut = match wire.cut.is_empty() {
-                true => cut(&names, &mut wire.rng),
+        if args.cuts > 0.0 && now - start >= next_partition {
+            next_partition += Duration::from_secs_f64(args.cuts / 2.0);
+            network.partition = match network.partition.is_empty() {
+                true => random_partition(&names, &mut network.rng),
                 false => Vec::new(),
             };
         }
-        while wire.flights.peek().is_some_and(|flight| flight.due <= now) {
-            let Some(flight) = wire.flights.pop() else { break };
+        while network.in_flight.peek().is_some_and(|flight| flight.due <= now) {
+            let Some(flight) = network.in_flight.pop() else { break };
             if flight.to.starts_with('c') {
-                clients.hear(&flight.message);
-            } else if !nodes.tell(&flight.to, &flight.message) {
-                nobody(&mut wire, &flight);
+                clients.handle_reply(&flight.message);
+            } else if !nodes.send(&flight.to, &flight.message) {
+                reply_node_not_found(&mut network, &flight);
             }
         }
-        if now < end && nodes.ready() {
-            for message in clients.work(now) {
-                wire.send(message);
+        if now < end && nodes.all_ready() {
+            for message in clients.issue_requests(now) {
+                network.send(message);
             }
         }
-        clients.give_up(now);
-        let flight = wire.flights.peek().map(|flight| flight.due);
-        let until = [flight, clients.due()].into_iter().flatten().min();
+        clients.expire_requests(now);
+        let flight = network.in_flight.peek().map(|flight| flight.due);
+        let until = [flight, clients.next_deadline()].into_iter().flatten().min();
         let wait =
             until.map_or(Duration::from_millis(10), |due| due.saturating_duration_since(now));
         match lines.recv_timeout(wait.clamp(Duration::from_micros(200), Duration::from_millis(10)))
         {
-            Ok(Line::Said(message)) => {
+            Ok(NodeOutput::Message(message)) => {
                 if message["body"]["type"] == "init_ok" {
-                    nodes.is_ready(message["src"].as_str().unwrap_or_default());
+                    nodes.mark_ready(message["src"].as_str().unwrap_or_default());
                 } else if message["body"]["type"] == "moved" {
                     // Deduplicate: every replica of the new owner reports the move.
                     moved.insert(message["body"].to_string());
                 } else {
-                    wire.send(message);
+                    network.send(message);
                 }
             }
-            Ok(Line::Garbage(node, line)) => {
+            Ok(NodeOutput::Invalid(node, line)) => {
                 return Err(RouterError::InvalidMessage { node, line });
             }
-            Ok(Line::Ended(node)) => return Err(RouterError::NodeExited(node)),
+            Ok(NodeOutput::Exited(node)) => return Err(RouterError::NodeExited(node)),
             Err(_) => {}
         }
-        bar.set_message(format!("{} operations", clients.ended()));
+        bar.set_message(format!("{} operations", clients.completed()));
     }
     bar.finish_and_clear();
     drop(nodes);
@@ -243,22 +249,24 @@ pub fn route(args: &Route) -> Result<bool, RouterError> {
         } else {
             ""
         };
-        println!("{} shards moved, by {orders} orders{hint}", moved.len());
+        println!("{} shards moved, by {move_requests} orders{hint}", moved.len());
     }
     if args.workload == Workload::LinKv {
         // A migration test in which no shard moved fails.
-        return Ok(judge(clients, &wire)? && (args.moves <= 0.0 || !moved.is_empty()));
+        return Ok(
+            check_linearizability(clients, &network)? && (args.moves <= 0.0 || !moved.is_empty())
+        );
     }
     let list = args.workload == Workload::TxnListAppend;
-    let report = judged("history".to_owned(), clients.lines().join("\n").as_bytes(), list)?;
-    println!("{} transactions: {}", clients.ended(), clients.counts());
-    println!("{} messages, {} of them lost or cut off", wire.sent, wire.lost);
-    print!("{}", report.shown(true));
-    Ok(clients.answered() > 0 && report.allows(&args.level) == Some(true))
+    let report = check_history("history".to_owned(), clients.lines().join("\n").as_bytes(), list)?;
+    println!("{} transactions: {}", clients.completed(), clients.summary());
+    println!("{} messages, {} of them lost or cut off", network.sent, network.lost);
+    print!("{}", report.render(true));
+    Ok(clients.succeeded() > 0 && report.allows(&args.level) == Some(true))
 }
 
 /// A random proper subset of the nodes, non-empty if there are at least two.
-fn cut(names: &[String], rng: &mut Rng) -> Vec<String> {
+fn random_partition(names: &[String], rng: &mut Rng) -> Vec<String> {
     let count = 1 + rng.below((names.len() as u64 - 1).max(1)) as usize;
     let mut all = names.to_vec();
     let mut side = Vec::new();
@@ -268,23 +276,23 @@ fn cut(names: &[String], rng: &mut Rng) -> Vec<String> {
     side
 }
 
-fn nobody(wire: &mut Wire, flight: &Flight) {
+fn reply_node_not_found(network: &mut Network, flight: &InFlightMessage) {
     let text = format!("{} is not there", flight.to);
-    let asked = &flight.message["body"]["msg_id"];
-    let body = json!({ "type": "error", "in_reply_to": asked, "code": 1, "text": text });
-    let back = json!({ "src": flight.to, "dest": flight.message["src"], "body": body });
-    wire.send(back);
+    let msg_id = &flight.message["body"]["msg_id"];
+    let body = json!({ "type": "error", "in_reply_to": msg_id, "code": 1, "text": text });
+    let reply = json!({ "src": flight.to, "dest": flight.message["src"], "body": body });
+    network.send(reply);
 }
 
-fn judge(clients: Clients, wire: &Wire) -> Result<bool, RouterError> {
-    let counts = clients.counts();
+fn check_linearizability(clients: Clients, network: &Network) -> Result<bool, RouterError> {
+    let counts = clients.summary();
     let history = std::rc::Rc::new(clients.history());
     let count = history.operations.len();
-    let mut judgement = Judgement::new(history, Object::Store, Budget::default())
+    let mut checker = LinearizabilityChecker::new(history, ModelKind::Store, Budget::default())
         .map_err(|_| RouterError::UnsupportedOperation)?;
-    let verdict = judgement.decide();
+    let verdict = checker.decide();
     println!("{count} operations: {counts}");
-    println!("{} messages, {} of them lost or cut off", wire.sent, wire.lost);
+    println!("{} messages, {} of them lost or cut off", network.sent, network.lost);
     println!("{verdict}");
     Ok(verdict == Verdict::Linearizable)
 }

@@ -10,37 +10,37 @@ use serde_json::Value as Json;
 
 use super::RouterError;
 
-pub(super) enum Line {
-    Said(Json),
+pub(super) enum NodeOutput {
+    Message(Json),
     /// The node's name and a line that is not JSON.
-    Garbage(String, String),
-    Ended(String),
+    Invalid(String, String),
+    Exited(String),
 }
 
 /// Kills the processes on drop.
-pub(super) struct Nodes {
+pub(super) struct NodeProcesses {
     processes: BTreeMap<String, (Child, ChildStdin)>,
     ready: BTreeSet<String>,
 }
 
-impl Nodes {
+impl NodeProcesses {
     pub(super) fn start(
         program: Option<&Path>,
         arguments: &[String],
         count: u32,
-        lines: &Sender<Line>,
+        lines: &Sender<NodeOutput>,
     ) -> Result<Self, RouterError> {
-        let own = std::env::current_exe().map_err(RouterError::CurrentExe)?;
+        let current_exe = std::env::current_exe().map_err(RouterError::CurrentExe)?;
         let mut nodes = Self { processes: BTreeMap::new(), ready: BTreeSet::new() };
         for number in 1..=count {
             let name = format!("n{number}");
-            let mut command = Command::new(program.unwrap_or(&own));
+            let mut command = Command::new(program.unwrap_or(&current_exe));
             if program.is_none() {
                 command.arg("node");
             }
             command.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped());
             let mut child = command.spawn().map_err(|source| RouterError::Spawn {
-                program: program.unwrap_or(&own).into(),
+                program: program.unwrap_or(&current_exe).into(),
                 source,
             })?;
             let stdin = child.stdin.take().expect("stdin is piped");
@@ -48,16 +48,16 @@ impl Nodes {
             let (lines, reader) = (lines.clone(), name.clone());
             std::thread::spawn(move || {
                 for line in BufReader::new(stdout).lines().map_while(Result::ok) {
-                    let said = match serde_json::from_str(&line) {
-                        Ok(message) => Line::Said(message),
-                        Err(_) => Line::Garbage(reader.clone(), line),
+                    let output = match serde_json::from_str(&line) {
+                        Ok(message) => NodeOutput::Message(message),
+                        Err(_) => NodeOutput::Invalid(reader.clone(), line),
                     };
-                    if lines.send(said).is_err() {
+                    if lines.send(output).is_err() {
                         return;
                     }
                 }
                 // The receiver is gone during shutdown.
-                let _ = lines.send(Line::Ended(reader));
+                let _ = lines.send(NodeOutput::Exited(reader));
             });
             nodes.processes.insert(name, (child, stdin));
         }
@@ -69,24 +69,24 @@ impl Nodes {
     }
 
     /// Returns `false` if the node is unknown.
-    pub(super) fn tell(&mut self, name: &str, message: &Json) -> bool {
+    pub(super) fn send(&mut self, name: &str, message: &Json) -> bool {
         let Some((_, stdin)) = self.processes.get_mut(name) else { return false };
         // The reader thread reports a process exit.
         let _ = writeln!(stdin, "{message}").and_then(|()| stdin.flush());
         true
     }
 
-    pub(super) fn is_ready(&mut self, name: &str) {
+    pub(super) fn mark_ready(&mut self, name: &str) {
         self.ready.insert(name.to_owned());
     }
 
     /// Whether every node has acknowledged `init`.
-    pub(super) fn ready(&self) -> bool {
+    pub(super) fn all_ready(&self) -> bool {
         self.ready.len() == self.processes.len()
     }
 }
 
-impl Drop for Nodes {
+impl Drop for NodeProcesses {
     fn drop(&mut self) {
         for (child, _) in self.processes.values_mut() {
             // The process may have exited already.

@@ -1,7 +1,7 @@
 //! Renders a diagnostic with its source line and carets under the span.
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Mark<'a> {
+pub struct SourceDiagnostic<'a> {
     pub file: &'a str,
     pub text: &'a str,
     /// Half-open byte range in `text`.
@@ -12,11 +12,11 @@ pub struct Mark<'a> {
     pub suggestion: Option<&'a str>,
 }
 
-impl Mark<'_> {
+impl SourceDiagnostic<'_> {
     #[must_use]
-    pub fn shown(&self) -> String {
-        let start = floor(self.text, self.span.0);
-        let end = floor(self.text, self.span.1).max(start);
+    pub fn render(&self) -> String {
+        let start = floor_char_boundary(self.text, self.span.0);
+        let end = floor_char_boundary(self.text, self.span.1).max(start);
         let line_start = self.text[..start].rfind('\n').map_or(0, |at| at + 1);
         let line_end = self.text[start..].find('\n').map_or(self.text.len(), |at| start + at);
         let number = self.text[..start].matches('\n').count() + 1;
@@ -27,8 +27,8 @@ impl Mark<'_> {
         let Self { file, severity, message, .. } = self;
         let carets = format!("{}{}", " ".repeat(column), "^".repeat(width));
         // Omit a suggestion that the message already quotes.
-        let told = self.suggestion.filter(|word| !message.contains(&format!("\"{word}\"")));
-        let advice = told.map(|it| format!(" did you mean `{it}`?")).unwrap_or_default();
+        let suggestion = self.suggestion.filter(|word| !message.contains(&format!("\"{word}\"")));
+        let advice = suggestion.map(|it| format!(" did you mean `{it}`?")).unwrap_or_default();
         format!(
             "{file}:{number}:{}: {severity}: {message}\n {number} | {line}\n {margin} | {carets}{advice}\n",
             column + 1
@@ -36,7 +36,7 @@ impl Mark<'_> {
     }
 }
 
-fn floor(text: &str, byte: usize) -> usize {
+fn floor_char_boundary(text: &str, byte: usize) -> usize {
     (0..=byte.min(text.len())).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0)
 }
 
@@ -45,23 +45,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_caret_stands_under_the_word() {
+    fn carets_underline_span() {
         let text = "title x\nat 1s crsh n3\n";
         let message = "no such word";
         let severity = "error";
         let suggestion = Some("crash");
-        let mark = Mark { file: "a.lab", text, span: (14, 18), severity, message, suggestion };
-        let wanted = "a.lab:2:7: error: no such word\n 2 | at 1s crsh n3\n   |       ^^^^ did you mean `crash`?\n";
-        assert_eq!(mark.shown(), wanted);
+        let diagnostic =
+            SourceDiagnostic { file: "a.lab", text, span: (14, 18), severity, message, suggestion };
+        let expected = "a.lab:2:7: error: no such word\n 2 | at 1s crsh n3\n   |       ^^^^ did you mean `crash`?\n";
+        assert_eq!(diagnostic.render(), expected);
     }
 
     #[test]
-    fn a_place_at_the_end_or_inside_a_letter_is_shown_too() {
-        let shown = |span| {
+    fn clamps_span_to_char_boundaries() {
+        let render = |span| {
             let (severity, message) = ("error", "m");
-            Mark { file: "a", text: "ä", span, severity, message, suggestion: None }.shown()
+            SourceDiagnostic { file: "a", text: "ä", span, severity, message, suggestion: None }
+                .render()
         };
-        assert!(shown((2, 2)).contains("|  ^"));
-        assert!(shown((1, 9)).contains("| ^"));
+        assert!(render((2, 2)).contains("|  ^"));
+        assert!(render((1, 9)).contains("| ^"));
     }
 }

@@ -5,17 +5,17 @@ use std::path::PathBuf;
 use shardlab::LABS;
 use shardlab::labs::transactions::Process;
 use shardlab::labs::transactions::fact::database;
-use shardlab::labs::transactions::outcome::{Outcome, Tally};
-use shardlab::scenario::{Interleavings, link_of};
+use shardlab::labs::transactions::outcome::{InterleavingOutcome, OutcomeTally};
+use shardlab::scenario::{Interleavings, encode_link};
 use shardlab::session::Session;
 
 use super::ScenarioError;
 use crate::fs;
-use crate::scenario::report::aligned;
+use crate::scenario::report::format_table;
 
 /// Arguments of `shardlab interleavings`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Orders {
+pub struct InterleavingsArgs {
     /// A scenario file with a database and at least two sessions.
     file: PathBuf,
     /// Maximum number of interleavings; if there are more, a random sample is run.
@@ -26,60 +26,60 @@ pub struct Orders {
     links: Option<String>,
 }
 
-pub struct Found {
+pub struct InterleavingReport {
     /// Outcome counts per database, labeled with its name and isolation level.
-    pub databases: Vec<(String, Tally)>,
-    pub run: u64,
+    pub databases: Vec<(String, OutcomeTally)>,
+    pub run_count: u64,
     pub all: Interleavings,
 }
 
-impl Found {
+impl InterleavingReport {
     #[must_use]
-    pub fn is_drawn(&self) -> bool {
-        self.run < self.all.total()
+    pub fn is_sampled(&self) -> bool {
+        self.run_count < self.all.total()
     }
 }
 
 /// Runs all interleavings, or a random sample of `limit` if there are more.
-pub fn find(text: &str, most: u64) -> Result<Found, ScenarioError> {
+pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioError> {
     let all = Interleavings::of(LABS, text).ok_or(ScenarioError::NoInterleavings)?;
-    let run = all.total().min(most);
-    let is_drawn = run < all.total();
-    let mut databases: Vec<(String, Tally)> = Vec::new();
-    for number in 0..run {
-        let mut session = Session::open(LABS, &all.text(number, is_drawn));
+    let run_count = all.total().min(limit);
+    let is_sampled = run_count < all.total();
+    let mut databases: Vec<(String, OutcomeTally)> = Vec::new();
+    for number in 0..run_count {
+        let mut session = Session::open(LABS, &all.text(number, is_sampled));
         while !session.compute(10_000) {}
         session.seek(session.end());
-        for (at, fact) in session.views::<Process>().filter_map(database).enumerate() {
+        for (at, view) in session.views::<Process>().filter_map(database).enumerate() {
             if databases.len() == at {
-                let (book, level) = fact.rules;
-                let name = [fact.name.as_str(), book, level].join(" ").trim().to_owned();
-                databases.push((name, Tally::default()));
+                let (dbms, level) = view.isolation;
+                let name = [view.name.as_str(), dbms, level].join(" ").trim().to_owned();
+                databases.push((name, OutcomeTally::default()));
             }
-            databases[at].1.add(Outcome::of(&fact), number);
+            databases[at].1.add(InterleavingOutcome::new(&view), number);
         }
     }
-    Ok(Found { databases, run, all })
+    Ok(InterleavingReport { databases, run_count, all })
 }
 
-pub fn interleavings(args: &Orders) -> Result<bool, ScenarioError> {
-    let found = find(&fs::read(&args.file)?, args.most)?;
-    let is_drawn = found.is_drawn();
-    match found.all.total() {
-        total if !is_drawn => println!("All {total} orders of the steps."),
-        u64::MAX => println!("{} orders of the steps, drawn by chance.", found.run),
-        total => println!("{} of {total} orders of the steps, drawn by chance.", found.run),
+pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
+    let report = explore(&fs::read(&args.file)?, args.most)?;
+    let is_sampled = report.is_sampled();
+    match report.all.total() {
+        total if !is_sampled => println!("All {total} orders of the steps."),
+        u64::MAX => println!("{} orders of the steps, drawn by chance.", report.run_count),
+        total => println!("{} of {total} orders of the steps, drawn by chance.", report.run_count),
     }
-    for (name, tally) in &found.databases {
+    for (name, tally) in &report.databases {
         println!("\n{name}");
-        let line = |(outcome, count, _): &(Outcome, u64, u64)| {
+        let line = |(outcome, count, _): &(InterleavingOutcome, u64, u64)| {
             Vec::from([outcome.text(), count.to_string()])
         };
-        print!("{}", aligned(&tally.lines.iter().map(line).collect::<Vec<_>>()));
-        for (outcome, _, first) in tally.lines.iter().filter(|_| args.links.is_some()) {
-            let text = found.all.text(*first, is_drawn);
+        print!("{}", format_table(&tally.entries.iter().map(line).collect::<Vec<_>>()));
+        for (outcome, _, first) in tally.entries.iter().filter(|_| args.links.is_some()) {
+            let text = report.all.text(*first, is_sampled);
             let page = args.links.as_deref().unwrap_or_default();
-            println!("  {}: {page}#{}", outcome.text(), link_of(&text));
+            println!("  {}: {page}#{}", outcome.text(), encode_link(&text));
         }
     }
     Ok(true)
@@ -93,25 +93,30 @@ mod tests {
         t1: read x y\nt1: write x = 0\nt1: commit\nt2: read x y\nt2: write y = 0\nt2: commit\nend 8s\n";
 
     #[test]
-    fn each_order_has_an_outcome() {
-        let found = find(SKEW, 100).expect("two sessions");
-        assert_eq!((found.run, found.is_drawn()), (20, false));
-        let told = |at: usize| -> Vec<(String, u64)> {
-            found.databases[at].1.lines.iter().map(|(it, count, _)| (it.text(), *count)).collect()
+    fn counts_outcome_of_every_interleaving() {
+        let report = explore(SKEW, 100).expect("two sessions");
+        assert_eq!((report.run_count, report.is_sampled()), (20, false));
+        let outcomes = |at: usize| -> Vec<(String, u64)> {
+            report.databases[at]
+                .1
+                .entries
+                .iter()
+                .map(|(it, count, _)| (it.text(), *count))
+                .collect()
         };
         // Only the two serial schedules avoid write skew.
-        let plain = "all committed, as if one after the other".to_owned();
-        assert_eq!(told(0), [("write skew on x, y".to_owned(), 18), (plain.clone(), 2)]);
-        let strict = told(1);
+        let serial = "all committed, as if one after the other".to_owned();
+        assert_eq!(outcomes(0), [("write skew on x, y".to_owned(), 18), (serial.clone(), 2)]);
+        let strict = outcomes(1);
         assert!(strict.iter().all(|(text, _)| !text.contains("skew")), "{strict:?}");
         assert_eq!(strict.iter().map(|(_, count)| count).sum::<u64>(), 20);
-        assert!(strict.contains(&(plain, 2)), "{strict:?}");
+        assert!(strict.contains(&(serial, 2)), "{strict:?}");
     }
 
     #[test]
-    fn too_many_are_drawn() {
-        let found = find(SKEW, 7).expect("two sessions");
-        assert_eq!((found.run, found.is_drawn(), found.all.total()), (7, true, 20));
-        assert!(find("database x = 1\nt1: read x\n", 7).is_err());
+    fn samples_above_limit() {
+        let report = explore(SKEW, 7).expect("two sessions");
+        assert_eq!((report.run_count, report.is_sampled(), report.all.total()), (7, true, 20));
+        assert!(explore("database x = 1\nt1: read x\n", 7).is_err());
     }
 }

@@ -1,42 +1,43 @@
 //! `shardlab words`: searches the keyword reference.
 
 use shardlab::LABS;
-use shardlab::session::{BookEntry, Chapter, book_on};
+use shardlab::session::{ReferenceEntry, ReferenceSection, search_reference};
 
 /// Entries that match all terms or, failing that, any term. A term may be a phrase.
-fn found(sought: &[String]) -> Vec<Chapter> {
-    let all = book_on(LABS, "");
-    let speak: Vec<Vec<Chapter>> = sought.iter().map(|one| book_on(LABS, one)).collect();
-    let such = |least: usize| -> Vec<Chapter> {
-        let kept = all.iter().map(|chapter| {
-            let speaks = |one: &&BookEntry| {
-                let of_each = speak.iter().filter(|chapters| {
+fn search(terms: &[String]) -> Vec<ReferenceSection> {
+    let all = search_reference(LABS, "");
+    let hits_per_term: Vec<Vec<ReferenceSection>> =
+        terms.iter().map(|one| search_reference(LABS, one)).collect();
+    let matching = |min_terms: usize| -> Vec<ReferenceSection> {
+        let filtered = all.iter().map(|chapter| {
+            let is_match = |one: &&ReferenceEntry| {
+                let matched_terms = hits_per_term.iter().filter(|chapters| {
                     let same = chapters.iter().filter(|it| it.title == chapter.title);
                     same.flat_map(|it| &it.entries).any(|it| it == *one)
                 });
-                of_each.count() >= least
+                matched_terms.count() >= min_terms
             };
-            let entries = chapter.entries.iter().filter(speaks).cloned().collect();
-            Chapter { title: chapter.title, entries }
+            let entries = chapter.entries.iter().filter(is_match).cloned().collect();
+            ReferenceSection { title: chapter.title, entries }
         });
-        kept.filter(|chapter| !chapter.entries.is_empty()).collect()
+        filtered.filter(|chapter| !chapter.entries.is_empty()).collect()
     };
-    let together = such(sought.len());
-    if together.is_empty() { such(1) } else { together }
+    let matching_all = matching(terms.len());
+    if matching_all.is_empty() { matching(1) } else { matching_all }
 }
 
 /// Returns whether anything matched.
-pub fn words(sought: &[String]) -> bool {
-    let chapters = found(sought);
+pub fn print_keywords(terms: &[String]) -> bool {
+    let chapters = search(terms);
     for chapter in &chapters {
         println!("{}", chapter.title);
         for one in &chapter.entries {
-            println!("  {:<18} {}\n  {:<18} {}", one.word, one.meaning, "", one.line);
+            println!("  {:<18} {}\n  {:<18} {}", one.keyword, one.description, "", one.line);
         }
         println!();
     }
     if chapters.is_empty() {
-        println!("No keyword matches {:?}.", sought.join(" "));
+        println!("No keyword matches {:?}.", terms.join(" "));
     }
     !chapters.is_empty()
 }
@@ -45,16 +46,16 @@ pub fn words(sought: &[String]) -> bool {
 mod tests {
     use super::*;
 
-    fn all(sought: &[&str]) -> Vec<&'static str> {
-        let sought: Vec<String> = sought.iter().map(|one| (*one).to_owned()).collect();
-        found(&sought).into_iter().flat_map(|one| one.entries).map(|one| one.word).collect()
+    fn all(terms: &[&str]) -> Vec<&'static str> {
+        let terms: Vec<String> = terms.iter().map(|one| (*one).to_owned()).collect();
+        search(&terms).into_iter().flat_map(|one| one.entries).map(|one| one.keyword).collect()
     }
 
     #[test]
-    fn several_words_are_looked_for_together_and_else_one_by_one() {
+    fn matches_all_terms_then_falls_back_to_any() {
         assert_eq!(
             all(&[]).len(),
-            book_on(LABS, "").iter().map(|one| one.entries.len()).sum::<usize>()
+            search_reference(LABS, "").iter().map(|one| one.entries.len()).sum::<usize>()
         );
         let both = all(&["disk", "full"]);
         assert!(both.contains(&"full") && !both.contains(&"crash"), "{both:?}");

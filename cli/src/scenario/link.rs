@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use shardlab::scenario::link::{link_of, text_of};
-use shardlab::scenario::parse::TEXT_MAX;
+use shardlab::scenario::link::{decode_link, encode_link};
+use shardlab::scenario::parse::MAX_SOURCE_BYTES;
 
 use crate::fs;
 
@@ -12,7 +12,7 @@ use crate::fs;
 pub enum LinkError {
     #[error(transparent)]
     File(#[from] fs::FileError),
-    #[error("scenario too long for a link: expected at most {TEXT_MAX} bytes, found {0}")]
+    #[error("scenario too long for a link: expected at most {MAX_SOURCE_BYTES} bytes, found {0}")]
     TooLong(usize),
     #[error("invalid link: {}", .0.message)]
     Decode(shardlab::scenario::link::LinkError),
@@ -20,7 +20,7 @@ pub enum LinkError {
 
 /// Arguments of `shardlab link`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Link {
+pub struct LinkArgs {
     /// A scenario file, or `-` for standard input.
     file: Option<PathBuf>,
     /// Playground URL to prefix the link with.
@@ -31,29 +31,29 @@ pub struct Link {
     read: Option<String>,
 }
 
-pub fn link(args: &Link) -> Result<bool, LinkError> {
-    if let Some(address) = &args.read {
-        print!("{}", text_behind(address)?);
+pub fn link(args: &LinkArgs) -> Result<bool, LinkError> {
+    if let Some(url) = &args.read {
+        print!("{}", decode_url(url)?);
         return Ok(true);
     }
     let text = fs::read(args.file.as_deref().unwrap_or(Path::new("-")))?;
-    println!("{}#{}", args.page, link_with(&text)?);
+    println!("{}#{}", args.page, encode(&text)?);
     Ok(true)
 }
 
 /// Rejects scenarios above the decoder's size limit.
-fn link_with(text: &str) -> Result<String, LinkError> {
-    if text.len() > TEXT_MAX {
+fn encode(text: &str) -> Result<String, LinkError> {
+    if text.len() > MAX_SOURCE_BYTES {
         return Err(LinkError::TooLong(text.len()));
     }
-    Ok(link_of(text))
+    Ok(encode_link(text))
 }
 
 /// Ignores parameters after the scenario, such as `&at=`.
-fn text_behind(address: &str) -> Result<String, LinkError> {
-    let behind = address.rsplit_once('#').map_or(address, |(_, behind)| behind);
-    let link = behind.split('&').next().unwrap_or_default();
-    text_of(link).map_err(LinkError::Decode)
+fn decode_url(url: &str) -> Result<String, LinkError> {
+    let fragment = url.rsplit_once('#').map_or(url, |(_, fragment)| fragment);
+    let link = fragment.split('&').next().unwrap_or_default();
+    decode_link(link).map_err(LinkError::Decode)
 }
 
 #[cfg(test)]
@@ -62,22 +62,22 @@ mod tests {
     use crate::error::describe;
 
     #[test]
-    fn a_text_comes_back_from_its_address() {
+    fn scenario_round_trips_through_url() {
         let text = "ring 3 nodes\nload 10 keys\n";
-        let link = link_of(text);
-        for address in [link.clone(), format!("#{link}"), format!("lab/#{link}&at=120")] {
-            assert_eq!(text_behind(&address).unwrap(), text, "{address}");
+        let link = encode_link(text);
+        for url in [link.clone(), format!("#{link}"), format!("lab/#{link}&at=120")] {
+            assert_eq!(decode_url(&url).unwrap(), text, "{url}");
         }
-        assert!(text_behind("lab/").is_err());
-        assert!(text_behind(&link[..link.len() - 4]).is_err());
+        assert!(decode_url("lab/").is_err());
+        assert!(decode_url(&link[..link.len() - 4]).is_err());
     }
 
     #[test]
-    fn a_text_that_is_too_long_for_a_link_is_refused() {
-        let longest = "#".repeat(TEXT_MAX);
-        let link = link_with(&longest).unwrap();
-        assert_eq!(text_behind(&link).unwrap(), longest);
-        let told = describe(&link_with(&(longest + "#")).unwrap_err());
-        assert!(told.contains(&format!("at most {TEXT_MAX}")), "{told}");
+    fn rejects_oversized_scenario() {
+        let longest = "#".repeat(MAX_SOURCE_BYTES);
+        let link = encode(&longest).unwrap();
+        assert_eq!(decode_url(&link).unwrap(), longest);
+        let message = describe(&encode(&(longest + "#")).unwrap_err());
+        assert!(message.contains(&format!("at most {MAX_SOURCE_BYTES}")), "{message}");
     }
 }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use shardlab::LABS;
 use shardlab::session::Session;
-use shardlab::session::source::Files;
+use shardlab::session::key_source::Files;
 
 use super::ScenarioError;
 
@@ -42,13 +42,13 @@ mod tests {
     use crate::error::describe;
 
     #[test]
-    fn a_column_that_a_file_lacks_is_an_error() {
-        let beside = concat!(env!("CARGO_MANIFEST_DIR"), "/a.lab");
+    fn missing_column_is_an_error() {
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/a.lab");
         let text = |column: &str| {
             format!("place jump, 4 nodes\nload file \"Cargo.toml\" column \"{column}\"\n")
         };
-        assert!(open(beside, &text("1")).is_ok());
-        let told = describe(&open(beside, &text("nope")).map(drop).expect_err("there is none"));
-        assert!(told.contains("no keys in column `nope`"), "{told}");
+        assert!(open(path, &text("1")).is_ok());
+        let message = describe(&open(path, &text("nope")).map(drop).expect_err("there is none"));
+        assert!(message.contains("no keys in column `nope`"), "{message}");
     }
 }

@@ -4,18 +4,18 @@ use std::fmt::Write as _;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use shardlab::session::{Diagnostic, MetricFact, Session, Verdict};
+use shardlab::session::{Diagnostic, MetricView, Session, Verdict};
 
 use super::ScenarioError;
 use super::load::open;
-use crate::scenario::diagnostic::Mark;
+use crate::scenario::diagnostic::SourceDiagnostic;
 use crate::terminal;
 
 /// A sparse table row: pairs of column index and value.
 type Cells<'t> = Vec<(usize, &'t str)>;
 
 #[derive(Debug, Clone)]
-pub struct Report {
+pub struct RunReport {
     pub title: String,
     pub seed: u64,
     /// Trace hash.
@@ -29,8 +29,8 @@ pub struct Report {
     pub holds: bool,
     pub verdicts: Vec<Verdict>,
     /// Per verdict: the sub-invariants that were never exercised, with reasons.
-    pub untried: Vec<Vec<(&'static str, &'static str)>>,
-    pub metrics: Vec<MetricFact>,
+    pub untested: Vec<Vec<(&'static str, &'static str)>>,
+    pub metrics: Vec<MetricView>,
     /// Faults and captions, sorted by time in microseconds.
     pub timeline: Vec<(u64, String)>,
     /// Rendered non-fatal diagnostics.
@@ -39,55 +39,57 @@ pub struct Report {
     /// pending commands.
     pub remarks: Vec<Diagnostic>,
     /// Length of the static prefix of `remarks`.
-    known: usize,
+    static_remarks: usize,
     /// Wall-clock time.
-    pub took: Duration,
+    pub elapsed: Duration,
 }
 
 /// Opens a session, failing with rendered diagnostics if the scenario has errors.
-pub fn understood(file: &str, text: &str) -> Result<Session, ScenarioError> {
+pub fn open_validated(file: &str, text: &str) -> Result<Session, ScenarioError> {
     let session = open(file, text)?;
-    let problems = marked(file, text, &session, false);
+    let problems = render_diagnostics(file, text, &session, false);
     if !problems.is_empty() {
         return Err(ScenarioError::Invalid { diagnostics: problems });
     }
     // An empty scenario would pass vacuously.
-    if session.scenario().parties().next().is_none() && session.tables().is_empty() {
+    if session.scenario().cluster_names().next().is_none() && session.tables().is_empty() {
         return Err(ScenarioError::NoCluster { file: file.into() });
     }
     Ok(session)
 }
 
 /// Validates a scenario and runs it to completion.
-pub fn report(file: &str, text: &str) -> Result<Report, ScenarioError> {
+pub fn run_scenario(file: &str, text: &str) -> Result<RunReport, ScenarioError> {
     let started = Instant::now();
-    let mut session = understood(file, text)?;
-    session.run_through();
+    let mut session = open_validated(file, text)?;
+    session.run_to_end();
     let mut remarks = session.diagnostics();
-    let known = remarks.len();
-    remarks.extend(session.remarks());
-    Ok(Report {
+    let static_remarks = remarks.len();
+    remarks.extend(session.runtime_warnings());
+    Ok(RunReport {
         title: session.title(),
         seed: session.scenario().seed,
         hash: session.hash(),
         events: session.event_count(),
         end_us: session.end().0,
-        truncated: session.truncated().map(|it| it.words()),
+        truncated: session.truncated().map(|it| it.message()),
         holds: session.holds(),
-        untried: (0..session.verdicts().len()).map(|number| session.untried(number)).collect(),
+        untested: (0..session.verdicts().len())
+            .map(|number| session.untested_conjuncts(number))
+            .collect(),
         verdicts: session.verdicts(),
         metrics: session.final_metrics(),
         timeline: timeline(&session),
-        hints: marked(file, text, &session, true),
+        hints: render_diagnostics(file, text, &session, true),
         remarks,
-        known,
-        took: started.elapsed(),
+        static_remarks,
+        elapsed: started.elapsed(),
     })
 }
 
 /// Left-aligns the first column and right-aligns the others.
 #[must_use]
-pub fn aligned(lines: &[Vec<String>]) -> String {
+pub fn format_table(lines: &[Vec<String>]) -> String {
     let columns = lines.iter().map(Vec::len).max().unwrap_or_default();
     let width = |at: usize| {
         let cells = lines.iter().filter_map(|line| line.get(at));
@@ -108,13 +110,13 @@ pub fn aligned(lines: &[Vec<String>]) -> String {
     text
 }
 
-impl Report {
+impl RunReport {
     /// Maps remarks back to the original source if overriding the seed inserted a line.
-    pub fn tell_of(&mut self, written: &str, run: &str) {
-        if written.lines().count() == run.lines().count() {
+    pub fn restore_line_numbers(&mut self, original: &str, seeded: &str) {
+        if original.lines().count() == seeded.lines().count() {
             return;
         }
-        let same = written.lines().zip(run.lines()).take_while(|(one, other)| one == other);
+        let same = original.lines().zip(seeded.lines()).take_while(|(one, other)| one == other);
         let added = same.count() as u32 + 1;
         for remark in self.remarks.iter_mut().filter(|remark| remark.line > added) {
             remark.line -= 1;
@@ -123,19 +125,19 @@ impl Report {
 
     /// One row per metric and one column per cluster. All-zero rows are omitted unless `all` is
     /// set.
-    fn figures(&self, all: bool) -> String {
+    fn metrics_table(&self, all: bool) -> String {
         let (mut columns, mut rows): (Vec<&str>, Vec<(&str, Cells<'_>)>) = Default::default();
         let mut hidden = 0;
         for metric in &self.metrics {
-            let (word, of) = metric.name.split_once('(').unwrap_or((&metric.name, ""));
-            let of = of.trim_end_matches(')');
-            let column = columns.iter().position(|known| *known == of).unwrap_or_else(|| {
-                columns.push(of);
+            let (word, cluster) = metric.name.split_once('(').unwrap_or((&metric.name, ""));
+            let cluster = cluster.trim_end_matches(')');
+            let column = columns.iter().position(|known| *known == cluster).unwrap_or_else(|| {
+                columns.push(cluster);
                 columns.len() - 1
             });
             match rows.iter_mut().find(|(known, _)| *known == word) {
-                Some((_, cells)) => cells.push((column, &metric.shown)),
-                None => rows.push((word, vec![(column, &metric.shown)])),
+                Some((_, cells)) => cells.push((column, &metric.formatted)),
+                None => rows.push((word, vec![(column, &metric.formatted)])),
             }
         }
         let is_zero = |word: &str| {
@@ -143,9 +145,9 @@ impl Report {
             self.metrics.iter().filter(|it| same(&it.name)).all(|it| it.value == 0)
         };
         rows.retain(|(word, _)| {
-            let kept = all || !is_zero(word);
-            hidden += usize::from(!kept);
-            kept
+            let keep = all || !is_zero(word);
+            hidden += usize::from(!keep);
+            keep
         });
         let cell = |cells: &Cells<'_>, column: usize| -> String {
             let found = cells.iter().find(|(at, _)| *at == column);
@@ -156,10 +158,10 @@ impl Report {
             lines.push([""].iter().chain(&columns).map(|name| (*name).to_owned()).collect());
         }
         lines.extend(rows.iter().map(|(word, cells)| {
-            let own = (0..columns.len()).map(|at| cell(cells, at));
-            std::iter::once((*word).to_owned()).chain(own).collect()
+            let values = (0..columns.len()).map(|at| cell(cells, at));
+            std::iter::once((*word).to_owned()).chain(values).collect()
         }));
-        let mut text = aligned(&lines);
+        let mut text = format_table(&lines);
         if hidden > 0 {
             let _ = writeln!(text, "  {hidden} more are zero: --all shows them");
         }
@@ -168,12 +170,12 @@ impl Report {
 
     /// `all` includes metrics that are zero.
     #[must_use]
-    pub fn shown(&self, all: bool) -> String {
+    pub fn render(&self, all: bool) -> String {
         let mut text = format!("{}\n", self.title);
-        if let Some(words) = &self.truncated {
-            let _ = writeln!(text, "  CUT    {words}");
+        if let Some(message) = &self.truncated {
+            let _ = writeln!(text, "  CUT    {message}");
         }
-        for (verdict, untried) in self.verdicts.iter().zip(&self.untried) {
+        for (verdict, untested) in self.verdicts.iter().zip(&self.untested) {
             let word = match outcome(verdict) {
                 HOLDS if verdict.outcome() == shardlab::session::Outcome::Caught => {
                     "caught".to_owned()
@@ -185,27 +187,29 @@ impl Report {
             let _ = writeln!(text, "  {word}  {expectation}  ({measured})");
             if verdict.holds != Some(true) {
                 let _ = writeln!(text, "         {}", verdict.reason);
-            } else if !untried.is_empty() {
-                let parts: Vec<String> =
-                    untried.iter().map(|(law, why)| format!("{law} ({why})")).collect();
+            } else if !untested.is_empty() {
+                let parts: Vec<String> = untested
+                    .iter()
+                    .map(|(invariant, why)| format!("{invariant} ({why})"))
+                    .collect();
                 let _ = writeln!(text, "         not put to the test: {}", parts.join(", "));
             }
         }
-        for Diagnostic { line, message, .. } in &self.remarks[self.known..] {
+        for Diagnostic { line, message, .. } in &self.remarks[self.static_remarks..] {
             let _ = writeln!(text, "  REMARK line {line}: {message}");
         }
-        for (at, words) in self.timeline.iter().take(TIMELINE_MAX) {
-            let _ = writeln!(text, "  {:>9.3} s  {words}", *at as f64 / 1e6);
+        for (at, message) in self.timeline.iter().take(MAX_TIMELINE_ENTRIES) {
+            let _ = writeln!(text, "  {:>9.3} s  {message}", *at as f64 / 1e6);
         }
-        if let more @ 1.. = self.timeline.len().saturating_sub(TIMELINE_MAX) {
+        if let more @ 1.. = self.timeline.len().saturating_sub(MAX_TIMELINE_ENTRIES) {
             let _ = writeln!(text, "             and {more} more; --trace FILE writes all events");
         }
-        text += &self.figures(all);
+        text += &self.metrics_table(all);
         let seconds = self.end_us as f64 / 1e6;
-        let (events, hash, took) = (self.events, self.hash, terminal::duration(self.took));
+        let (events, hash, elapsed) = (self.events, self.hash, terminal::duration(self.elapsed));
         let _ = writeln!(
             text,
-            "  seed {}, {events} events in {seconds} s of its time, {took} of ours; trace {hash:016x}",
+            "  seed {}, {events} events in {seconds} s of its time, {elapsed} of ours; trace {hash:016x}",
             self.seed
         );
         text
@@ -213,16 +217,16 @@ impl Report {
 
     #[must_use]
     pub fn json(&self) -> Value {
-        let verdict = |(it, untried): (&Verdict, &Vec<(&'static str, &'static str)>)| {
-            let untried: Vec<&str> = untried.iter().map(|(law, _)| *law).collect();
+        let verdict = |(it, untested): (&Verdict, &Vec<(&'static str, &'static str)>)| {
+            let untested: Vec<&str> = untested.iter().map(|(invariant, _)| *invariant).collect();
             json!({
                 "text": it.text, "holds": it.holds, "outcome": outcome(it), "measured": it.measured, "reason": it.reason,
-                "evidence": it.evidence, "untried": untried,
+                "evidence": it.evidence, "untried": untested,
             })
         };
-        let metric = |it: &MetricFact| (it.name.clone(), json!(it.value as f64 / 1e6));
+        let metric = |it: &MetricView| (it.name.clone(), json!(it.value as f64 / 1e6));
         let remark = |it: &Diagnostic| json!({ "line": it.line, "message": it.message });
-        let shown = |it: &MetricFact| (it.name.clone(), json!(it.shown));
+        let shown = |it: &MetricView| (it.name.clone(), json!(it.formatted));
         json!({
             "title": self.title,
             "seed": self.seed,
@@ -231,7 +235,7 @@ impl Report {
             "hash": format!("{:016x}", self.hash),
             "events": self.events,
             "end_us": self.end_us,
-            "verdicts": self.verdicts.iter().zip(&self.untried).map(verdict).collect::<Vec<_>>(),
+            "verdicts": self.verdicts.iter().zip(&self.untested).map(verdict).collect::<Vec<_>>(),
             "remarks": self.remarks.iter().map(remark).collect::<Vec<_>>(),
             "metrics": self.metrics.iter().map(metric).collect::<serde_json::Map<_, _>>(),
             "shown": self.metrics.iter().map(shown).collect::<serde_json::Map<_, _>>(),
@@ -239,7 +243,7 @@ impl Report {
     }
 }
 
-const TIMELINE_MAX: usize = 24;
+const MAX_TIMELINE_ENTRIES: usize = 24;
 
 fn timeline(session: &Session) -> Vec<(u64, String)> {
     let lanes = session.lanes();
@@ -271,12 +275,12 @@ pub const OPEN: &str = "open";
 pub const UNTESTED: &str = "untested";
 
 /// Renders either the hints or the errors.
-fn marked(file: &str, text: &str, session: &Session, mild: bool) -> String {
-    let severity = if mild { "hint" } else { "error" };
-    let shown = session.diagnostics().into_iter().filter(|it| it.mild == mild).map(|it| {
+fn render_diagnostics(file: &str, text: &str, session: &Session, hints: bool) -> String {
+    let severity = if hints { "hint" } else { "error" };
+    let shown = session.diagnostics().into_iter().filter(|it| it.is_warning == hints).map(|it| {
         let span = (it.start as usize, it.end as usize);
         let suggestion = it.suggestion.as_deref();
-        Mark { file, text, span, severity, message: &it.message, suggestion }.shown()
+        SourceDiagnostic { file, text, span, severity, message: &it.message, suggestion }.render()
     });
     shown.collect()
 }
@@ -287,22 +291,22 @@ mod tests {
     use shardlab::LABS;
 
     #[test]
-    fn a_report_says_who_fell_and_what_was_said() {
+    fn lists_faults_and_captions() {
         let text = "raft 3 nodes\nend 4s\ndisk n1 size 1B\nat 1s say \"Look.\"\nat 2s wipe n2\nat 3s cut n3\n";
-        let shown = report("a.lab", text).unwrap().shown(false);
-        for wanted in
+        let shown = run_scenario("a.lab", text).unwrap().render(false);
+        for expected in
             ["1.000 s  \"Look.\"", "2.000 s  n2 crashes", "n2 has an empty disk", "cut off: n3"]
         {
-            assert!(shown.contains(wanted), "{wanted}: {shown}");
+            assert!(shown.contains(expected), "{expected}: {shown}");
         }
         assert!(shown.contains("n1 stops its process"), "{shown}");
     }
 
     #[test]
-    fn figures_stand_in_columns_and_zeros_only_if_they_are_wanted() {
+    fn metrics_table_hides_zeros_by_default() {
         let text = "ring a: 3 nodes\nring b: 4 nodes\nload 90 keys \"u{n}\"\nend 1s\n";
-        let told = report("a.lab", text).unwrap();
-        let (short, long) = (told.shown(false), told.shown(true));
+        let result = run_scenario("a.lab", text).unwrap();
+        let (short, long) = (result.render(false), result.render(true));
         let row = |text: &str, word: &str| -> Vec<String> {
             let line = text.lines().find(|line| line.trim_start().starts_with(word));
             line.unwrap_or_default().split_whitespace().map(str::to_owned).collect()
@@ -314,48 +318,58 @@ mod tests {
     }
 
     #[test]
-    fn a_law_of_many_says_which_of_them_nothing_put_to_the_test() {
+    fn composite_invariant_lists_untested_parts() {
         let text = "raft 3 nodes\nend 4s\nat 2s c1: put x 1\nexpect agreement\nexpect durable\n";
-        let told = report("a.lab", text).unwrap();
-        assert!(told.holds, "{told:?}");
-        let words = "not put to the test: leader-complete (no leader came after something had been committed)";
-        assert!(told.shown(false).contains(words), "{}", told.shown(false));
-        assert_eq!(told.json()["verdicts"][0]["untried"], json!(["leader-complete"]));
-        assert_eq!(told.json()["verdicts"][1]["untried"], json!([]));
+        let result = run_scenario("a.lab", text).unwrap();
+        assert!(result.holds, "{result:?}");
+        let message = "not put to the test: leader-complete (no leader came after something had been committed)";
+        assert!(result.render(false).contains(message), "{}", result.render(false));
+        assert_eq!(result.json()["verdicts"][0]["untried"], json!(["leader-complete"]));
+        assert_eq!(result.json()["verdicts"][1]["untried"], json!([]));
     }
 
     #[test]
-    fn a_law_without_a_test_has_a_word_of_its_own() {
-        let told =
-            report("a.lab", "ring 3 nodes\nend 1s\nexpect durable\nexpect keys = 1\n").unwrap();
-        let outcomes: Vec<_> = told.verdicts.iter().map(outcome).collect();
-        assert_eq!((outcomes, told.holds), (vec![UNTESTED, "fails"], false));
-        assert!(told.shown(false).contains("  UNTESTED  durable"), "{}", told.shown(false));
-        assert_eq!(told.json()["verdicts"][0]["outcome"], UNTESTED);
+    fn untested_invariant_has_distinct_outcome() {
+        let result =
+            run_scenario("a.lab", "ring 3 nodes\nend 1s\nexpect durable\nexpect keys = 1\n")
+                .unwrap();
+        let outcomes: Vec<_> = result.verdicts.iter().map(outcome).collect();
+        assert_eq!((outcomes, result.holds), (vec![UNTESTED, "fails"], false));
+        assert!(result.render(false).contains("  UNTESTED  durable"), "{}", result.render(false));
+        assert_eq!(result.json()["verdicts"][0]["outcome"], UNTESTED);
     }
 
     #[test]
-    fn what_changed_nothing_and_what_was_refused_is_told_with_its_line() {
+    fn remarks_keep_original_line_numbers() {
         let text = "raft 3 nodes\nend 9s\nat 2s members n1 n2\nat 3s drop n1 -> n3\n\
                     at 4s transfer leader to n3\nnemesis jump, until 9s\n";
-        let told = report("a.lab", text).unwrap();
-        for wanted in [
+        let result = run_scenario("a.lab", text).unwrap();
+        for expected in [
             "REMARK line 4: This changed nothing: it met no message, as none was on its way from n1 to n3.",
             "REMARK line 5: It was refused: n",
         ] {
-            assert!(told.shown(false).contains(wanted), "{wanted}: {}", told.shown(false));
+            assert!(
+                result.render(false).contains(expected),
+                "{expected}: {}",
+                result.render(false)
+            );
         }
         assert!(
-            told.hints.contains("a.lab:6:") && !told.shown(false).contains("\"jump\""),
-            "{told:?}"
+            result.hints.contains("a.lab:6:") && !result.render(false).contains("\"jump\""),
+            "{result:?}"
         );
-        let lines = |told: &Report| -> Vec<Value> {
-            told.json()["remarks"].as_array().unwrap().iter().map(|it| it["line"].clone()).collect()
+        let lines = |result: &RunReport| -> Vec<Value> {
+            result.json()["remarks"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|it| it["line"].clone())
+                .collect()
         };
-        assert_eq!(lines(&told), [6, 4, 5]);
+        assert_eq!(lines(&result), [6, 4, 5]);
         let seeded = Session::open(LABS, text).text_with_seed(3);
-        let mut told = report("a.lab", &seeded).unwrap();
-        told.tell_of(text, &seeded);
-        assert_eq!(lines(&told), [6, 4, 5], "{seeded}");
+        let mut result = run_scenario("a.lab", &seeded).unwrap();
+        result.restore_line_numbers(text, &seeded);
+        assert_eq!(lines(&result), [6, 4, 5], "{seeded}");
     }
 }

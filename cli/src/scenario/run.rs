@@ -7,16 +7,16 @@ use shardlab::session::Session;
 
 use super::ScenarioError;
 use super::load::open;
-use super::report::{Report, report, understood};
+use super::report::{RunReport, open_validated, run_scenario};
 use super::vary;
 use crate::error::{BatchError, check_all};
 use crate::fs;
 
-const LINES: u32 = 4_096;
+const TRACE_BATCH_SIZE: u32 = 4_096;
 
 /// Arguments of `shardlab run`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Run {
+pub struct RunArgs {
     /// Scenario files.
     #[arg(required = true)]
     files: Vec<PathBuf>,
@@ -35,19 +35,19 @@ pub struct Run {
 }
 
 /// Returns whether all expectations hold.
-pub fn run(args: &Run) -> Result<bool, BatchError<ScenarioError>> {
+pub fn run(args: &RunArgs) -> Result<bool, BatchError<ScenarioError>> {
     check_all(&args.files, |file| run_file(file, args))
 }
 
-fn run_file(file: &Path, args: &Run) -> Result<bool, ScenarioError> {
+fn run_file(file: &Path, args: &RunArgs) -> Result<bool, ScenarioError> {
     let (name, text) = (file.display().to_string(), fs::read(file)?);
     let seeded = match args.seed {
         // Overriding the seed may add a line, so validate first to report the original positions.
-        Some(seed) => understood(&name, &text)?.text_with_seed(seed),
+        Some(seed) => open_validated(&name, &text)?.text_with_seed(seed),
         None => text.clone(),
     };
-    let mut report = report(&name, &seeded)?;
-    report.tell_of(&text, &seeded);
+    let mut report = run_scenario(&name, &seeded)?;
+    report.restore_line_numbers(&text, &seeded);
     eprint!("{}", report.hints);
     print(&report, args);
     if !args.json
@@ -61,13 +61,13 @@ fn run_file(file: &Path, args: &Run) -> Result<bool, ScenarioError> {
     Ok(report.holds)
 }
 
-fn print(report: &Report, args: &Run) {
-    if args.json { println!("{}", report.json()) } else { print!("{}", report.shown(args.all)) }
+fn print(report: &RunReport, args: &RunArgs) {
+    if args.json { println!("{}", report.json()) } else { print!("{}", report.render(args.all)) }
 }
 
 fn write_trace(file: &Path, source: &str, text: &str) -> Result<(), ScenarioError> {
     let mut session = open(source, text)?;
-    session.run_through();
+    session.run_to_end();
     Ok(fs::write(file, trace(&session))?)
 }
 
@@ -76,14 +76,17 @@ fn write_trace(file: &Path, source: &str, text: &str) -> Result<(), ScenarioErro
 pub fn trace(session: &Session) -> String {
     let (mut lines, mut next) = (String::new(), 0);
     loop {
-        let events = session.events(next, LINES);
+        let events = session.events(next, TRACE_BATCH_SIZE);
         let Some(last) = events.last() else { return lines };
         next = last.seq + 1;
         for event in &events {
             let cause = event.cause.map_or_else(|| "-".to_owned(), |cause| cause.to_string());
             let (seq, at) = (event.seq, event.at.0);
-            let _ =
-                writeln!(lines, "{seq:>7} {at:>10} {cause:>7} {:<8} {}", event.place, event.text);
+            let _ = writeln!(
+                lines,
+                "{seq:>7} {at:>10} {cause:>7} {:<8} {}",
+                event.node_name, event.text
+            );
         }
     }
 }

@@ -2,54 +2,60 @@
 
 use shardlab::LABS;
 use shardlab::session::Session;
-use shardlab::session::family::{Family, Member};
+use shardlab::session::sweep::{ParameterSweep, SweepPoint};
 
-use super::report::aligned;
+use super::report::format_table;
 
-const ANSWERS: [&str; 4] = ["throughput", "p50", "p99", "failed"];
-const COMMITS: [&str; 4] = ["throughput", "p50", "p99", "abort-rate"];
-const PLACES: [&str; 3] = ["balance", "spread", "moved"];
-const SLICE: u32 = 100_000;
+const REQUEST_METRICS: [&str; 4] = ["throughput", "p50", "p99", "failed"];
+const TXN_METRICS: [&str; 4] = ["throughput", "p50", "p99", "abort-rate"];
+const PLACEMENT_METRICS: [&str; 3] = ["balance", "spread", "moved"];
+const EVENTS_PER_STEP: u32 = 100_000;
 
 /// Returns `None` if the scenario has no `vary` statement.
 #[must_use]
 pub fn table(file: &str, text: &str) -> Option<String> {
-    let session = Session::open_in_steps(LABS, text);
+    let session = Session::open_incremental(LABS, text);
     let scenario = session.scenario();
-    let varied = &scenario.vary.as_ref()?.word;
+    let varied = &scenario.vary.as_ref()?.parameter;
     let files = super::load::open(file, text).ok()?.files();
-    let words: &[&str] = match scenario.varies_places() {
-        true => &PLACES,
-        false if scenario.asked().any(|spec| spec.kind.capabilities().is_busy()) => &COMMITS,
-        false => &ANSWERS,
+    let base_names: &[&str] = match scenario.is_placement_sweep() {
+        true => &PLACEMENT_METRICS,
+        false
+            if scenario
+                .active_clusters()
+                .any(|spec| spec.kind.capabilities().has_builtin_workload()) =>
+        {
+            &TXN_METRICS
+        }
+        false => &REQUEST_METRICS,
     };
-    let names: Vec<&str> = scenario.asked().map(|spec| spec.name.as_str()).collect();
-    let figures: Vec<String> = match names.as_slice() {
-        [_] => words.iter().map(|word| (*word).to_owned()).collect(),
+    let names: Vec<&str> = scenario.active_clusters().map(|spec| spec.name.as_str()).collect();
+    let metrics: Vec<String> = match names.as_slice() {
+        [_] => base_names.iter().map(|word| (*word).to_owned()).collect(),
         many => {
             let of = |word: &&str| {
                 many.iter().map(move |name| format!("{word}({name})")).collect::<Vec<_>>()
             };
-            words.iter().flat_map(of).collect()
+            base_names.iter().flat_map(of).collect()
         }
     };
-    let mut lines = vec![std::iter::once(varied.clone()).chain(figures.iter().cloned()).collect()];
-    let mut family = Family::of(LABS, text).reading(files);
-    while !family.is_done() {
-        if let Some(member) = family.step(SLICE) {
-            lines.push(line(&member, &figures));
+    let mut lines = vec![std::iter::once(varied.clone()).chain(metrics.iter().cloned()).collect()];
+    let mut sweep = ParameterSweep::new(LABS, text).with_files(files);
+    while !sweep.is_done() {
+        if let Some(point) = sweep.step(EVENTS_PER_STEP) {
+            lines.push(line(&point, &metrics));
         }
     }
-    Some(aligned(&lines))
+    Some(format_table(&lines))
 }
 
-fn line(member: &Member, figures: &[String]) -> Vec<String> {
+fn line(point: &SweepPoint, metrics: &[String]) -> Vec<String> {
     let shown = |name: &String| {
-        let figure = member.figures.iter().find(|figure| figure.name == *name);
-        figure.map_or_else(|| "–".to_owned(), |figure| figure.shown.clone())
+        let metric = point.metrics.iter().find(|metric| metric.name == *name);
+        metric.map_or_else(|| "–".to_owned(), |metric| metric.formatted.clone())
     };
-    let cut = if member.cut.is_some() { " (cut)" } else { "" };
-    std::iter::once(format!("{}{cut}", member.value)).chain(figures.iter().map(shown)).collect()
+    let suffix = if point.truncation.is_some() { " (cut)" } else { "" };
+    std::iter::once(format!("{}{suffix}", point.value)).chain(metrics.iter().map(shown)).collect()
 }
 
 #[cfg(test)]
@@ -57,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_value_has_a_line_and_each_cluster_its_columns() {
+    fn one_row_per_value_and_columns_per_cluster() {
         let text = "end 1s\nring a: 3 nodes\nring b: 3 nodes\ntraffic c: 50/s, 100% put\nvary rate 50/s 100/s\n";
         let table = table("a.lab", text).unwrap_or_default();
         let lines: Vec<&str> = table.lines().collect();

@@ -9,15 +9,15 @@ use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use shardlab::labs::sql::order;
-use shardlab::sql::adopt::{Left, adopt, is_foreign};
-use shardlab::sql::{Cluster, Dialect, Problem, Reply, Settings, Spread, Value, csv};
+use shardlab::labs::sql::command;
+use shardlab::sql::schema_import::{ImportWarning, import_schema, needs_import};
+use shardlab::sql::{Cluster, DefaultSharding, Dialect, Reply, Settings, SqlError, Value, csv};
 
 use crate::{fs, terminal};
 
 /// An SQL command could not be run.
 #[derive(Debug, thiserror::Error)]
-pub enum SqlError {
+pub enum SqlCommandError {
     #[error(transparent)]
     File(#[from] fs::FileError),
     #[error(transparent)]
@@ -33,16 +33,16 @@ pub enum SqlError {
     #[error("expected a scale factor from 0.01 to 0.4, found {0}")]
     Scale(f64),
     #[error("cannot load table `{table}`: {}", problem.message)]
-    Load { table: &'static str, problem: Problem },
+    Load { table: &'static str, problem: SqlError },
     #[error("cannot run DuckDB")]
     DuckDb(#[source] std::io::Error),
 }
 
 /// An engine error, together with the SQL text that its position refers to.
 #[derive(Debug, thiserror::Error)]
-#[error("{}", problem.shown(sql))]
+#[error("{}", problem.render(sql))]
 pub struct StatementError {
-    problem: Problem,
+    problem: SqlError,
     sql: String,
 }
 
@@ -68,14 +68,14 @@ pub enum Placement {
 }
 
 impl Placement {
-    fn spread(self) -> Spread {
+    fn spread(self) -> DefaultSharding {
         match self {
-            Self::Key => Spread::Key,
-            Self::Last => Spread::Last,
-            Self::Ring => Spread::Ring,
-            Self::Range => Spread::Range,
-            Self::List => Spread::List,
-            Self::Reference => Spread::Reference,
+            Self::Key => DefaultSharding::Key,
+            Self::Last => DefaultSharding::Last,
+            Self::Ring => DefaultSharding::Ring,
+            Self::Range => DefaultSharding::Range,
+            Self::List => DefaultSharding::List,
+            Self::Reference => DefaultSharding::Reference,
         }
     }
 }
@@ -97,7 +97,7 @@ impl Engine {
         }
     }
 
-    fn word(self) -> &'static str {
+    fn label(self) -> &'static str {
         match self {
             Self::Sqlite => "sqlite",
             Self::Postgresql => "postgresql",
@@ -107,7 +107,7 @@ impl Engine {
 
 /// Arguments of `shardlab sql`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Sql {
+pub struct SqlArgs {
     /// Number of shards.
     #[arg(long, default_value_t = 4)]
     pub shards: usize,
@@ -135,7 +135,7 @@ pub struct Sql {
 
 /// Arguments of `shardlab slt`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Slt {
+pub struct SltArgs {
     /// Shard counts to run each file with.
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     pub shards: Vec<usize>,
@@ -155,16 +155,20 @@ pub struct Slt {
 
 const SHARDS_MAX: usize = 4_096;
 
-fn settings(shards: usize, engine: Engine, placement: Placement) -> Result<Settings, SqlError> {
+fn settings(
+    shards: usize,
+    engine: Engine,
+    placement: Placement,
+) -> Result<Settings, SqlCommandError> {
     if shards == 0 || shards > SHARDS_MAX {
-        return Err(SqlError::ShardCount(shards));
+        return Err(SqlCommandError::ShardCount(shards));
     }
     let (dialect, spread) = (engine.dialect(), placement.spread());
-    Ok(Settings { shards, dialect, spread, ..Settings::default() })
+    Ok(Settings { shards, dialect, default_sharding: spread, ..Settings::default() })
 }
 
 /// Runs statements; false if one of them failed.
-pub fn sql(args: &Sql) -> Result<bool, SqlError> {
+pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
     let mut cluster = Cluster::new(settings(args.shards, args.engine, args.placement)?);
     if let Some(scale) = args.tpch {
         tpch::load(&mut cluster, &tpch::generate(scale)?, tpch::Key::Order)?;
@@ -175,7 +179,7 @@ pub fn sql(args: &Sql) -> Result<bool, SqlError> {
         texts.push(if is_interactive { None } else { Some(fs::read(file)?) });
     }
     // A VSchema refers to tables in earlier files.
-    let is_foreign = |text: &Option<String>| text.as_ref().is_some_and(|it| is_foreign(it));
+    let is_foreign = |text: &Option<String>| text.as_ref().is_some_and(|it| needs_import(it));
     let is_schema = args.engine == Engine::Postgresql || args.scenario;
     let is_csv =
         |file: &PathBuf| file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv"));
@@ -185,65 +189,70 @@ pub fn sql(args: &Sql) -> Result<bool, SqlError> {
         .rposition(is_foreign)
         .filter(|_| is_schema)
         .map_or(0, |at| at + 1);
-    let mut is_well = true;
+    let mut passed = true;
     if schema > 0 {
-        let text = taken(&args.files[..schema], &texts[..schema]);
+        let text = load_schema(&args.files[..schema], &texts[..schema]);
         if args.scenario {
-            println!("sql {} shards\n{}\nend 10s", args.shards, order::written("schema", &text));
+            println!(
+                "sql {} shards\n{}\nend 10s",
+                args.shards,
+                command::to_scenario_line("schema", &text)
+            );
             return Ok(true);
         }
-        is_well = run(&mut cluster, &text, args);
+        passed = run(&mut cluster, &text, args);
     } else if args.scenario {
-        return Err(SqlError::NoSchema);
+        return Err(SqlCommandError::NoSchema);
     }
     for (file, text) in args.files.iter().zip(&texts).skip(schema) {
         match text {
             Some(text) if is_csv(file) => {
                 let table = file.file_stem().unwrap_or_default().to_string_lossy().to_lowercase();
                 let loaded = import::import(&mut cluster, &table, text);
-                is_well &= loaded.is_ok();
+                passed &= loaded.is_ok();
                 eprintln!(
                     "{}: {}",
                     file.display(),
-                    loaded.map_or_else(|it| it.message.clone(), |it| it.done)
+                    loaded.map_or_else(|it| it.message.clone(), |it| it.command_tag)
                 );
             }
-            Some(text) => is_well &= run(&mut cluster, text, args),
-            None => talk(&mut cluster, args)?,
+            Some(text) => passed &= run(&mut cluster, text, args),
+            None => repl(&mut cluster, args)?,
         }
     }
-    Ok(is_well)
+    Ok(passed)
 }
 
 /// Converts a schema spread over several files, printing warnings with file and line.
-fn taken(files: &[PathBuf], texts: &[Option<String>]) -> String {
-    let (mut whole, mut begins) = (String::new(), Vec::new());
+fn load_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
+    let (mut combined, mut line_offsets) = (String::new(), Vec::new());
     for (file, text) in files.iter().zip(texts) {
-        begins.push((whole.lines().count() as u32, file));
-        whole += text.as_deref().unwrap_or_default();
-        whole += "\n";
+        line_offsets.push((combined.lines().count() as u32, file));
+        combined += text.as_deref().unwrap_or_default();
+        combined += "\n";
     }
-    let adopted = adopt(&whole);
-    for left in &adopted.left {
-        let file = begins.iter().rev().find(|it| it.0 < left.line).or(begins.first());
+    let imported = import_schema(&combined);
+    for warning in &imported.warnings {
+        let file =
+            line_offsets.iter().rev().find(|it| it.0 < warning.line).or(line_offsets.first());
         let Some((before, file)) = file else { continue };
-        let left = Left { line: left.line - before, ..left.clone() };
-        eprintln!("{}, {}", file.display(), left.shown());
+        let warning = ImportWarning { line: warning.line - before, ..warning.clone() };
+        eprintln!("{}, {}", file.display(), warning.render());
     }
-    eprintln!("imported {} tables", adopted.tables);
-    if adopted.pieces > 1 {
-        eprintln!("with {} shards each partition gets its own shard", adopted.pieces);
+    eprintln!("imported {} tables", imported.tables);
+    if imported.max_partitions > 1 {
+        eprintln!("with {} shards each partition gets its own shard", imported.max_partitions);
     }
-    adopted.text
+    imported.sql
 }
 
 /// Takes statements from a terminal: each ends with a semicolon at the end of a line.
-fn talk(cluster: &mut Cluster, args: &Sql) -> Result<(), SqlError> {
+fn repl(cluster: &mut Cluster, args: &SqlArgs) -> Result<(), SqlCommandError> {
     let mut text = String::new();
     loop {
         print!("{}", if text.is_empty() { "sql> " } else { "  -> " });
-        std::io::stdout().flush().map_err(SqlError::Terminal)?;
-        let read = std::io::stdin().read_line(&mut text).map_err(SqlError::Terminal)?;
+        std::io::stdout().flush().map_err(SqlCommandError::Terminal)?;
+        let read = std::io::stdin().read_line(&mut text).map_err(SqlCommandError::Terminal)?;
         if read == 0 {
             println!();
             return Ok(());
@@ -255,21 +264,21 @@ fn talk(cluster: &mut Cluster, args: &Sql) -> Result<(), SqlError> {
     }
 }
 
-fn run(cluster: &mut Cluster, text: &str, args: &Sql) -> bool {
+fn run(cluster: &mut Cluster, text: &str, args: &SqlArgs) -> bool {
     let engine = args.engine;
     let statements = match shardlab::sql::parse::parse(text, engine.dialect()) {
         Ok(statements) => statements,
         Err(problem) => {
-            eprintln!("{}", problem.shown(text));
+            eprintln!("{}", problem.render(text));
             return false;
         }
     };
     for (statement, _) in &statements {
         match cluster.statement(statement) {
-            Ok(reply) if args.csv => print!("{}", exported(&reply, engine.dialect())),
-            Ok(reply) => print!("{}", shown(&reply, engine.dialect())),
+            Ok(reply) if args.csv => print!("{}", to_csv(&reply, engine.dialect())),
+            Ok(reply) => print!("{}", render_reply(&reply, engine.dialect())),
             Err(problem) => {
-                eprintln!("{}", problem.shown(text));
+                eprintln!("{}", problem.render(text));
                 return false;
             }
         }
@@ -279,19 +288,19 @@ fn run(cluster: &mut Cluster, text: &str, args: &Sql) -> bool {
 
 /// The rows of a reply as CSV with a header.
 #[must_use]
-pub fn exported(reply: &Reply, dialect: Dialect) -> String {
+pub fn to_csv(reply: &Reply, dialect: Dialect) -> String {
     let header: Vec<Value> = reply.columns.iter().map(|it| Value::text(it)).collect();
     let records = std::iter::once(&*header).chain(reply.rows.iter().map(|row| &**row));
-    records.filter(|it| !it.is_empty()).map(|it| csv::record(it, dialect)).collect()
+    records.filter(|it| !it.is_empty()).map(|it| csv::format_record(it, dialect)).collect()
 }
 
 /// Formats the result table and its network traffic.
-fn shown(reply: &Reply, dialect: Dialect) -> String {
+fn render_reply(reply: &Reply, dialect: Dialect) -> String {
     let mut text = String::new();
     if !reply.columns.is_empty() {
         let rows = reply.rows.iter();
         let rows: Vec<Vec<String>> =
-            rows.map(|row| row.iter().map(|value| value.shown(dialect)).collect()).collect();
+            rows.map(|row| row.iter().map(|value| value.to_text(dialect)).collect()).collect();
         let width = |at: usize| {
             let cells = rows.iter().map(|row| row[at].chars().count());
             cells.chain([reply.columns[at].chars().count()]).max().unwrap_or(0)
@@ -308,20 +317,20 @@ fn shown(reply: &Reply, dialect: Dialect) -> String {
         );
         text.extend(rows.iter().map(|row| line(row)));
     }
-    text + &format!("{} ({})\n", reply.done, reply.traffic.shown())
+    text + &format!("{} ({})\n", reply.command_tag, reply.traffic.summary())
 }
 
 /// Runs each file with every shard count and placement. Returns whether all records pass.
-pub fn slt(args: &Slt) -> Result<bool, SqlError> {
-    let (mut records, mut wrong) = (0, 0);
+pub fn slt(args: &SltArgs) -> Result<bool, SqlCommandError> {
+    let (mut records, mut failed) = (0, 0);
     for path in fs::expand(&args.paths, &["test", "slt"])? {
         let text = fs::read_bytes(&path)?;
         let text = String::from_utf8_lossy(&text);
-        let all = slt::parse(&path, &text, args.engine.word())?;
+        let all = slt::parse(&path, &text, args.engine.label())?;
         for shards in &args.shards {
             for placement in &args.placement {
                 let settings = settings(*shards, args.engine, *placement)?;
-                let began = Instant::now();
+                let start = Instant::now();
                 let failures = slt::check(&all, settings);
                 println!(
                     "{}: {} shards, {placement:?}: {} records, {} failed, {}",
@@ -329,16 +338,16 @@ pub fn slt(args: &Slt) -> Result<bool, SqlError> {
                     shards,
                     all.len(),
                     failures.len(),
-                    terminal::duration(began.elapsed()),
+                    terminal::duration(start.elapsed()),
                 );
                 for failure in failures.iter().take(args.show) {
                     eprintln!("{failure}");
                 }
                 records += all.len();
-                wrong += failures.len();
+                failed += failures.len();
             }
         }
     }
-    println!("{records} records, {wrong} failed");
-    Ok(wrong == 0)
+    println!("{records} records, {failed} failed");
+    Ok(failed == 0)
 }

@@ -127,30 +127,30 @@ fn format_rows(rows: &[Row], expected: &[Type], dialect: Dialect) -> DBOutput<Ty
 
 /// Formats a value as SQLite's runner does, coercing it to the expected column type.
 fn format_value(value: &Value, kind: &Type, dialect: Dialect) -> String {
-    use shardlab::sql::value::number_of;
-    let real = |value: &Value| match number_of(value) {
+    use shardlab::sql::value::coerce_to_number;
+    let real = |value: &Value| match coerce_to_number(value) {
         Value::Integer(number) => number as f64,
         Value::Real(number) => number,
-        Value::Numeric(number) => number.real(),
+        Value::Numeric(number) => number.to_f64(),
         _ => 0.0,
     };
     match (value, kind) {
         (Value::Null, _) => "NULL".into(),
-        (value, Type::Integer) => match number_of(value) {
+        (value, Type::Integer) => match coerce_to_number(value) {
             Value::Integer(number) => number.to_string(),
             value => (real(&value) as i64).to_string(),
         },
-        (value, Type::FloatingPoint) => thousandths(real(value)),
+        (value, Type::FloatingPoint) => format_real(real(value)),
         (value, _) => {
-            let text = value.shown(dialect);
-            let plain = |letter: char| if (' '..='~').contains(&letter) { letter } else { '@' };
-            if text.is_empty() { "(empty)".into() } else { text.chars().map(plain).collect() }
+            let text = value.to_text(dialect);
+            let printable = |letter: char| if (' '..='~').contains(&letter) { letter } else { '@' };
+            if text.is_empty() { "(empty)".into() } else { text.chars().map(printable).collect() }
         }
     }
 }
 
 /// Formats with three decimals and, like SQLite, at most 16 significant digits.
-fn thousandths(number: f64) -> String {
+fn format_real(number: f64) -> String {
     let rounded =
         if number.abs() < 1e12 { None } else { format!("{number:.15e}").parse::<f64>().ok() };
     let text = format!("{:.3}", rounded.unwrap_or(number));
@@ -160,8 +160,8 @@ fn thousandths(number: f64) -> String {
         return text;
     }
     let zeros = "0".repeat(digits.len() - 16 - sign);
-    let said = format!("{:.15e}", number.abs()).replace('.', "");
-    format!("{}{}{zeros}.{rest}", &digits[..sign], said.split('e').next().unwrap_or_default())
+    let scientific = format!("{:.15e}", number.abs()).replace('.', "");
+    format!("{}{}{zeros}.{rest}", &digits[..sign], scientific.split('e').next().unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! environment variable. Two variables of our own fill the gaps: `SHARDLAB_PART_COUNT` for schedulers
 //! that give the index but not the count, and `SHARDLAB_PART_INDEX` for those that give neither.
 
-use super::seed::Share;
+use super::seed::SweepPart;
 
 /// The environment does not identify exactly one part.
 #[derive(Debug, thiserror::Error)]
@@ -18,9 +18,9 @@ pub enum JobArrayError {
     #[error("{variables}: the parts are numbered {first} to {last}")]
     OutOfRange { variables: String, first: u64, last: u64 },
     #[error("{} selects part {}, but {} selects part {}; pass --part K/N", .0.source, .0.share, .1.source, .1.share)]
-    ConflictingParts(Found, Found),
+    ConflictingParts(DetectedPart, DetectedPart),
     #[error("{} implies {} parts, but {COUNT}={count}; pass --part K/N", found.source, found.share.of)]
-    ConflictingCount { found: Found, count: u64 },
+    ConflictingCount { found: DetectedPart, count: u64 },
     #[error("SLURM_ARRAY_TASK_MAX={max}, but {COUNT}={count}; number the tasks 0-{}", count - 1)]
     SlurmTooManyTasks { max: u64, count: u64 },
     #[error("cannot infer the array size of Slurm task {task}; {SLURM_HINT}")]
@@ -40,7 +40,7 @@ const COUNT: &str = "SHARDLAB_PART_COUNT";
 const KUBERNETES: &str = "JOB_COMPLETION_INDEX";
 
 /// The variables of a scheduler that gives both the index and the count.
-struct Pair {
+struct SchedulerVars {
     index: &'static str,
     count: &'static str,
     /// The index of the first part.
@@ -48,38 +48,56 @@ struct Pair {
 }
 
 /// CI matrices and job arrays, with the variables that their manuals name.
-const PAIRS: [Pair; 8] = [
+const SCHEDULERS: [SchedulerVars; 8] = [
     // GitLab
-    Pair { index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first: 1 },
-    Pair { index: "CIRCLE_NODE_INDEX", count: "CIRCLE_NODE_TOTAL", first: 0 },
-    Pair { index: "BUILDKITE_PARALLEL_JOB", count: "BUILDKITE_PARALLEL_JOB_COUNT", first: 0 },
-    Pair { index: "BITBUCKET_PARALLEL_STEP", count: "BITBUCKET_PARALLEL_STEP_COUNT", first: 0 },
-    Pair { index: "SEMAPHORE_JOB_INDEX", count: "SEMAPHORE_JOB_COUNT", first: 1 },
+    SchedulerVars { index: "CI_NODE_INDEX", count: "CI_NODE_TOTAL", first: 1 },
+    SchedulerVars { index: "CIRCLE_NODE_INDEX", count: "CIRCLE_NODE_TOTAL", first: 0 },
+    SchedulerVars {
+        index: "BUILDKITE_PARALLEL_JOB",
+        count: "BUILDKITE_PARALLEL_JOB_COUNT",
+        first: 0,
+    },
+    SchedulerVars {
+        index: "BITBUCKET_PARALLEL_STEP",
+        count: "BITBUCKET_PARALLEL_STEP_COUNT",
+        first: 0,
+    },
+    SchedulerVars { index: "SEMAPHORE_JOB_INDEX", count: "SEMAPHORE_JOB_COUNT", first: 1 },
     // Azure Pipelines
-    Pair { index: "SYSTEM_JOBPOSITIONINPHASE", count: "SYSTEM_TOTALJOBSINPHASE", first: 1 },
-    Pair { index: "AWS_BATCH_JOB_ARRAY_INDEX", count: "AWS_BATCH_JOB_ARRAY_SIZE", first: 0 },
-    Pair { index: "CLOUD_RUN_TASK_INDEX", count: "CLOUD_RUN_TASK_COUNT", first: 0 },
+    SchedulerVars {
+        index: "SYSTEM_JOBPOSITIONINPHASE",
+        count: "SYSTEM_TOTALJOBSINPHASE",
+        first: 1,
+    },
+    SchedulerVars {
+        index: "AWS_BATCH_JOB_ARRAY_INDEX",
+        count: "AWS_BATCH_JOB_ARRAY_SIZE",
+        first: 0,
+    },
+    SchedulerVars { index: "CLOUD_RUN_TASK_INDEX", count: "CLOUD_RUN_TASK_COUNT", first: 0 },
 ];
 
 /// A part, and the variables that it was taken from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Found {
-    pub share: Share,
+pub struct DetectedPart {
+    pub share: SweepPart,
     /// The variables with their values, as one would type them.
     pub source: String,
 }
 
 /// Returns `None` outside a job array, and an error for conflicting or incomplete variables.
-pub fn found(environment: impl Fn(&str) -> Option<String>) -> Result<Option<Found>, JobArrayError> {
+pub fn detect_part(
+    environment: impl Fn(&str) -> Option<String>,
+) -> Result<Option<DetectedPart>, JobArrayError> {
     let read = Variables(&environment);
-    let all = [read.own()?, read.kubernetes()?, read.slurm()?].into_iter().flatten();
-    let pairs = PAIRS.iter().map(|pair| read.pair(pair)).collect::<Result<Vec<_>, _>>()?;
+    let all = [read.explicit()?, read.kubernetes()?, read.slurm()?].into_iter().flatten();
+    let pairs = SCHEDULERS.iter().map(|pair| read.pair(pair)).collect::<Result<Vec<_>, _>>()?;
     let mut all = all.chain(pairs.into_iter().flatten());
-    let Some(first) = all.next() else { return read.nobody() };
+    let Some(first) = all.next() else { return read.without_index() };
     if let Some(other) = all.find(|other| other.share != first.share) {
         return Err(JobArrayError::ConflictingParts(first, other));
     }
-    read.counted(first).map(Some)
+    read.validate_count(first).map(Some)
 }
 
 /// Reads numbers out of an environment.
@@ -91,9 +109,9 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         let Some(text) = (self.0)(name).filter(|text| !text.trim().is_empty()) else {
             return Ok(None);
         };
-        let wrong =
+        let invalid =
             |source| JobArrayError::NotANumber { name: name.into(), value: text.clone(), source };
-        text.trim().parse().map(Some).map_err(wrong)
+        text.trim().parse().map(Some).map_err(invalid)
     }
 
     fn count(&self) -> Result<Option<u64>, JobArrayError> {
@@ -104,7 +122,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
     }
 
     /// Reads `SHARDLAB_PART_INDEX` and `SHARDLAB_PART_COUNT`.
-    fn own(&self) -> Result<Option<Found>, JobArrayError> {
+    fn explicit(&self) -> Result<Option<DetectedPart>, JobArrayError> {
         let Some(index) = self.number(INDEX)? else { return Ok(None) };
         let Some(count) = self.count()? else {
             return Err(JobArrayError::MissingVariable { set: INDEX, missing: COUNT });
@@ -112,7 +130,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         part(index, 0, count, format!("{INDEX}={index} {COUNT}={count}")).map(Some)
     }
 
-    fn kubernetes(&self) -> Result<Option<Found>, JobArrayError> {
+    fn kubernetes(&self) -> Result<Option<DetectedPart>, JobArrayError> {
         let Some(index) = self.number(KUBERNETES)? else { return Ok(None) };
         let Some(count) = self.count()? else {
             return Err(JobArrayError::MissingVariable { set: KUBERNETES, missing: COUNT });
@@ -122,9 +140,9 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
 
     /// With `SHARDLAB_PART_COUNT`, task IDs are zero-based part indices. This allows resubmitting a
     /// subset, for which Slurm reports only the subset's bounds.
-    fn slurm(&self) -> Result<Option<Found>, JobArrayError> {
-        let word = |end: &str| format!("SLURM_ARRAY_TASK_{end}");
-        let (id, min, max) = (word("ID"), word("MIN"), word("MAX"));
+    fn slurm(&self) -> Result<Option<DetectedPart>, JobArrayError> {
+        let var_name = |end: &str| format!("SLURM_ARRAY_TASK_{end}");
+        let (id, min, max) = (var_name("ID"), var_name("MIN"), var_name("MAX"));
         let Some(task) = self.number(&id)? else { return Ok(None) };
         let (low, high) = (self.number(&min)?, self.number(&max)?);
         if let Some(count) = self.count()? {
@@ -134,26 +152,26 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
             }
             return part(task, 0, count, source).map(Some);
         }
-        let (step, count) = (self.number(&word("STEP"))?, self.number(&word("COUNT"))?);
-        let open = || JobArrayError::SlurmUnknownSize { task };
-        let (Some(low), Some(high)) = (low, high) else { return Err(open()) };
+        let (step, count) = (self.number(&var_name("STEP"))?, self.number(&var_name("COUNT"))?);
+        let unknown_size = || JobArrayError::SlurmUnknownSize { task };
+        let (Some(low), Some(high)) = (low, high) else { return Err(unknown_size()) };
         let step = step.unwrap_or(1);
-        let even = step > 0
+        let is_regular = step > 0
             && (low..=high).contains(&task)
             && (task - low) % step == 0
             && count.is_none_or(|count| count.checked_sub(1) == Some((high - low) / step));
-        if !even {
+        if !is_regular {
             return Err(JobArrayError::SlurmIrregular { task, low, high, step });
         }
         // One task of a larger array, submitted again, looks like this.
         if low == high && low > 1 {
-            return Err(open());
+            return Err(unknown_size());
         }
         let source = format!("{id}={task} {min}={low} {max}={high}");
         part((task - low) / step, 0, ((high - low) / step).saturating_add(1), source).map(Some)
     }
 
-    fn pair(&self, pair: &Pair) -> Result<Option<Found>, JobArrayError> {
+    fn pair(&self, pair: &SchedulerVars) -> Result<Option<DetectedPart>, JobArrayError> {
         match (self.number(pair.index)?, self.number(pair.count)?) {
             (None, None) => Ok(None),
             (_, Some(0)) => Err(JobArrayError::ZeroCount(pair.count)),
@@ -179,7 +197,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
     }
 
     /// A count above one requires an index.
-    fn nobody(&self) -> Result<Option<Found>, JobArrayError> {
+    fn without_index(&self) -> Result<Option<DetectedPart>, JobArrayError> {
         match self.count()? {
             None | Some(1) => Ok(None),
             Some(_) => Err(JobArrayError::MissingVariable { set: COUNT, missing: INDEX }),
@@ -187,7 +205,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
     }
 
     /// Rejects a part that conflicts with `SHARDLAB_PART_COUNT`.
-    fn counted(&self, found: Found) -> Result<Found, JobArrayError> {
+    fn validate_count(&self, found: DetectedPart) -> Result<DetectedPart, JobArrayError> {
         match self.count()? {
             Some(count) if count != found.share.of => {
                 Err(JobArrayError::ConflictingCount { found, count })
@@ -198,9 +216,11 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
 }
 
 /// Converts a scheduler's index, counted from `first`.
-fn part(number: u64, first: u64, of: u64, source: String) -> Result<Found, JobArrayError> {
+fn part(number: u64, first: u64, of: u64, source: String) -> Result<DetectedPart, JobArrayError> {
     match number.checked_sub(first) {
-        Some(index) if index < of => Ok(Found { share: Share { number: index + 1, of }, source }),
+        Some(index) if index < of => {
+            Ok(DetectedPart { share: SweepPart { number: index + 1, of }, source })
+        }
         _ => {
             let last = first.saturating_add(of - 1);
             Err(JobArrayError::OutOfRange { variables: source, first, last })
@@ -232,16 +252,17 @@ mod tests {
     }
 
     /// The part that some variables stand for, as `K/N`.
-    fn told(variables: &str) -> Result<String, JobArrayError> {
+    fn detect(variables: &str) -> Result<String, JobArrayError> {
         let lookup = |name: &str| {
             let mut pairs = variables.split_whitespace().filter_map(|pair| pair.split_once('='));
             pairs.find(|(it, _)| *it == name).map(|(_, value)| value.to_owned())
         };
-        found(lookup).map(|found| found.map_or_else(|| "none".into(), |it| it.share.to_string()))
+        detect_part(lookup)
+            .map(|found| found.map_or_else(|| "none".into(), |it| it.share.to_string()))
     }
 
     #[test]
-    fn a_part_comes_from_the_array_around() {
+    fn detects_part_from_environment() {
         for (variables, part) in [
             ("", "none"),
             ("JOB_COMPLETION_INDEX=0 SHARDLAB_PART_COUNT=20", "1/20"),
@@ -274,27 +295,27 @@ mod tests {
             // Sources that agree do not conflict.
             ("CI_NODE_INDEX=2 CI_NODE_TOTAL=4 SHARDLAB_PART_INDEX=1 SHARDLAB_PART_COUNT=4", "2/4"),
         ] {
-            assert_eq!(told(variables).unwrap(), part, "{variables}");
+            assert_eq!(detect(variables).unwrap(), part, "{variables}");
         }
     }
 
     #[test]
-    fn tasks_of_a_slurm_array_that_run_again_keep_their_part() {
+    fn resubmitted_slurm_tasks_keep_their_part() {
         // `sbatch --array=7`, and `--array=3,7`, of an array that was 0-19.
-        let again = concat!(slurm!(7, 7, 7, 1, 1), " SHARDLAB_PART_COUNT=20");
-        assert_eq!(told(again).unwrap(), "8/20");
-        let again = concat!(slurm!(7, 3, 7, 2, 1), " SHARDLAB_PART_COUNT=20");
-        assert_eq!(told(again).unwrap(), "8/20");
+        let resubmitted = concat!(slurm!(7, 7, 7, 1, 1), " SHARDLAB_PART_COUNT=20");
+        assert_eq!(detect(resubmitted).unwrap(), "8/20");
+        let resubmitted = concat!(slurm!(7, 3, 7, 2, 1), " SHARDLAB_PART_COUNT=20");
+        assert_eq!(detect(resubmitted).unwrap(), "8/20");
         // Without the count they are refused: they would take another part than before.
-        for again in [slurm!(7, 7, 7, 1, 1), slurm!(7, 3, 7, 2, 1)] {
-            let told = describe(&told(again).unwrap_err());
-            assert!(told.contains("set SHARDLAB_PART_COUNT to their total"), "{told}");
+        for resubmitted in [slurm!(7, 7, 7, 1, 1), slurm!(7, 3, 7, 2, 1)] {
+            let message = describe(&detect(resubmitted).unwrap_err());
+            assert!(message.contains("set SHARDLAB_PART_COUNT to their total"), "{message}");
         }
     }
 
     #[test]
-    fn variables_that_contradict_or_say_too_little_are_told() {
-        for (variables, words) in [
+    fn rejects_conflicting_or_incomplete_variables() {
+        for (variables, expected) in [
             ("JOB_COMPLETION_INDEX=3", "set SHARDLAB_PART_COUNT"),
             ("JOB_COMPLETION_INDEX=20 SHARDLAB_PART_COUNT=20", "numbered 0 to 19"),
             ("SHARDLAB_PART_INDEX=3", "set SHARDLAB_PART_COUNT"),
@@ -318,8 +339,8 @@ mod tests {
             ),
             ("CI_NODE_INDEX=2", "CI_NODE_TOTAL is not set"),
         ] {
-            let told = describe(&told(variables).unwrap_err());
-            assert!(told.contains(words), "{variables}: {told}");
+            let message = describe(&detect(variables).unwrap_err());
+            assert!(message.contains(expected), "{variables}: {message}");
         }
     }
 }

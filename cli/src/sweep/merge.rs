@@ -5,7 +5,7 @@
 
 use std::path::PathBuf;
 
-use super::summary::{Summary, SummaryError};
+use super::summary::{SummaryError, SweepSummary};
 use crate::fs;
 
 /// Result files could not be merged.
@@ -21,57 +21,57 @@ pub enum MergeError {
     Empty(Vec<String>),
 }
 
-enum Line {
-    Whole(Summary),
+enum ParsedLine {
+    Complete(SweepSummary),
     /// A partial write, possibly followed by a complete record that a retry appended.
-    Torn(Option<Summary>),
+    Torn(Option<SweepSummary>),
 }
 
-impl Line {
+impl ParsedLine {
     /// `last` marks a final line without a newline.
     fn read(bytes: &[u8], last: bool) -> Result<Self, SummaryError> {
-        let wrong = match Summary::read(bytes) {
-            Ok(one) => return Ok(Self::Whole(one)),
-            Err(wrong) => wrong,
+        let error = match SweepSummary::parse_line(bytes) {
+            Ok(one) => return Ok(Self::Complete(one)),
+            Err(error) => error,
         };
         // A torn record still starts with a brace.
         if !bytes.starts_with(b"{") {
-            return Err(wrong);
+            return Err(error);
         }
         let starts = bytes.windows(2).enumerate().skip(1).filter(|(_, two)| two == b"{\"");
-        let next = starts.filter_map(|(at, _)| Summary::read(&bytes[at..]).ok()).next();
-        if next.is_none() && !last { Err(wrong) } else { Ok(Self::Torn(next)) }
+        let next = starts.filter_map(|(at, _)| SweepSummary::parse_line(&bytes[at..]).ok()).next();
+        if next.is_none() && !last { Err(error) } else { Ok(Self::Torn(next)) }
     }
 }
 
 /// Returns one summary per seed and one warning per torn line.
-fn read(name: &str, bytes: &[u8]) -> Result<(Vec<Summary>, Vec<String>), MergeError> {
-    let (mut found, mut torn) = (Vec::new(), Vec::new());
+fn read(name: &str, bytes: &[u8]) -> Result<(Vec<SweepSummary>, Vec<String>), MergeError> {
+    let (mut summaries, mut torn) = (Vec::new(), Vec::new());
     let mut lines = bytes.split(|byte| *byte == b'\n').enumerate().peekable();
     while let Some((index, line)) = lines.next() {
         if line.trim_ascii().is_empty() {
             continue;
         }
         let located = |source| MergeError::Parse { file: name.into(), line: index + 1, source };
-        match Line::read(line, lines.peek().is_none()).map_err(located)? {
-            Line::Whole(one) => found.push(one),
-            Line::Torn(next) => {
+        match ParsedLine::read(line, lines.peek().is_none()).map_err(located)? {
+            ParsedLine::Complete(one) => summaries.push(one),
+            ParsedLine::Torn(next) => {
                 torn.push(format!("{name}:{}: skipped a truncated line", index + 1));
-                found.extend(next);
+                summaries.extend(next);
             }
         }
     }
-    Ok((found, torn))
+    Ok((summaries, torn))
 }
 
-fn merged(files: Vec<(String, Vec<Summary>)>) -> Result<Summary, MergeError> {
-    let mut joined: Option<Summary> = None;
+fn merge_files(files: Vec<(String, Vec<SweepSummary>)>) -> Result<SweepSummary, MergeError> {
+    let mut joined: Option<SweepSummary> = None;
     let mut before = Vec::new();
     for (name, lines) in files {
         for one in lines {
             match &mut joined {
                 None => joined = Some(one),
-                Some(all) => all.take(one).map_err(|source| MergeError::Conflict {
+                Some(all) => all.merge(one).map_err(|source| MergeError::Conflict {
                     file: name.clone(),
                     earlier: before.clone(),
                     source,
@@ -85,21 +85,21 @@ fn merged(files: Vec<(String, Vec<Summary>)>) -> Result<Summary, MergeError> {
 
 /// Joins files of JSON lines and prints the summary; `Ok(false)` if a seed failed or is missing.
 pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
-    let mut found = Vec::new();
+    let mut summaries = Vec::new();
     for file in files {
         let name = file.display().to_string();
         let bytes = fs::read_bytes(file)?;
-        let (some, torn) = read(&name, &bytes)?;
+        let (parsed, torn) = read(&name, &bytes)?;
         torn.iter().for_each(|warning| eprintln!("{warning}"));
-        found.push((name, some));
+        summaries.push((name, parsed));
     }
-    let summary = merged(found)?;
+    let summary = merge_files(summaries)?;
     if json {
         println!("{}", summary.json());
     } else {
-        print!("{}", summary.shown());
+        print!("{}", summary.render());
     }
-    Ok(summary.held() && summary.missing().is_empty())
+    Ok(summary.all_passed() && summary.missing().is_empty())
 }
 
 #[cfg(test)]
@@ -109,14 +109,14 @@ mod tests {
     use crate::error::describe;
 
     /// Returns the summary and the number of torn lines.
-    fn joined(files: &[&[u8]]) -> Result<(Summary, usize), MergeError> {
-        let (mut found, mut torn) = (Vec::new(), 0);
+    fn joined(files: &[&[u8]]) -> Result<(SweepSummary, usize), MergeError> {
+        let (mut summaries, mut torn) = (Vec::new(), 0);
         for file in files {
-            let (some, sentences) = read("part.jsonl", file)?;
-            found.extend(some);
-            torn += sentences.len();
+            let (parsed, warnings) = read("part.jsonl", file)?;
+            summaries.extend(parsed);
+            torn += warnings.len();
         }
-        Ok((Summary::sum(found.into_iter().map(Ok)).unwrap(), torn))
+        Ok((SweepSummary::merge_all(summaries.into_iter().map(Ok)).unwrap(), torn))
     }
 
     fn file(lines: &[String]) -> Vec<u8> {
@@ -124,20 +124,20 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_was_killed_between_two_lines_and_run_again_counts_once() {
+    fn retry_after_kill_between_lines_counts_once() {
         let whole = file(&[line(1, true), line(3, false)]);
         let other = file(&[line(2, true), line(4, true)]);
         let (once, _) = joined(&[&whole, &other]).unwrap();
         let killed = file(&[line(1, true)]);
         let (again, torn) = joined(&[&killed, &whole, &other]).unwrap();
-        assert_eq!((again.counts(), torn), (once.counts(), 0));
-        assert!(again.shown().contains("1 lines were there again and count once"));
+        assert_eq!((again.render_counts(), torn), (once.render_counts(), 0));
+        assert!(again.render().contains("1 lines were there again and count once"));
         // Without the second start its seeds are missing.
         assert_eq!(joined(&[&killed, &other]).unwrap().0.missing(), [3]);
     }
 
     #[test]
-    fn a_part_that_was_killed_within_a_line_and_run_again_counts_once() {
+    fn retry_after_torn_line_counts_once() {
         let [first, third] =
             [line(1, true), line(3, false)].map(|line| line.replace("\"t\"", "\"é\""));
         let whole = file(&[first.clone(), third.clone()]);
@@ -151,7 +151,11 @@ mod tests {
             // The retry may write a new file or append.
             let appended = [killed, &whole].concat();
             for again in [joined(&[killed, &whole]).unwrap(), joined(&[&appended]).unwrap()] {
-                assert_eq!((again.0.counts(), again.1), (once.counts(), 1), "killed at {end}");
+                assert_eq!(
+                    (again.0.render_counts(), again.1),
+                    (once.render_counts(), 1),
+                    "killed at {end}"
+                );
             }
         }
         // A record that lacks only its newline is complete.
@@ -159,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_different_shares_overlap_and_every_seed_counts_once() {
+    fn overlapping_parts_count_once() {
         let halves = [file(&[line(1, true), line(3, true)]), file(&[line(2, true), line(4, true)])];
         let third = line(2, true).replace("[1,5]", "[2,9]");
         let (all, _) = joined(&[&halves[0], &halves[1], &file(&[third])]).unwrap();
@@ -167,29 +171,29 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_broken_elsewhere_is_no_half_line() {
+    fn corrupt_line_is_an_error() {
         let broken = [b"{\"seed\":\n".as_slice(), &file(&[line(1, true)])].concat();
-        let told = describe(&joined(&[&broken]).unwrap_err());
-        assert!(told.starts_with("part.jsonl:1: expected a line of"), "{told}");
+        let message = describe(&joined(&[&broken]).unwrap_err());
+        assert!(message.starts_with("part.jsonl:1: expected a line of"), "{message}");
         assert!(joined(&[b"title  Four shards"]).is_err());
     }
 
     #[test]
-    fn a_file_that_does_not_go_with_the_others_is_named() {
-        let of = |line: String| vec![Summary::read(line.as_bytes()).unwrap()];
+    fn conflict_names_the_file() {
+        let of = |line: String| vec![SweepSummary::parse_line(line.as_bytes()).unwrap()];
         let other = line(2, true).replace("a1", "b2");
         let files = vec![
             ("one.jsonl".to_owned(), of(line(1, true))),
             ("two.jsonl".to_owned(), of(line(3, true))),
             ("six.jsonl".to_owned(), of(other)),
         ];
-        let told = describe(&merged(files).unwrap_err());
+        let message = describe(&merge_files(files).unwrap_err());
         assert!(
-            told.starts_with("cannot merge six.jsonl with one.jsonl, two.jsonl: the"),
-            "{told}"
+            message.starts_with("cannot merge six.jsonl with one.jsonl, two.jsonl: the"),
+            "{message}"
         );
-        let told = describe(&merged(vec![("one.jsonl".to_owned(), vec![])]).unwrap_err());
-        assert_eq!(told, "no results to merge in one.jsonl");
+        let message = describe(&merge_files(vec![("one.jsonl".to_owned(), vec![])]).unwrap_err());
+        assert_eq!(message, "no results to merge in one.jsonl");
     }
 
     #[test]
@@ -197,6 +201,10 @@ mod tests {
         let far = line(7, true).replace("[1,5]", "[1,9000000000000000000]");
         let (summary, _) = joined(&[far.as_bytes()]).unwrap();
         assert_eq!(summary.missing_count(), 8_999_999_999_999_999_998);
-        assert!(summary.shown().contains("21 and 8999999999999999978 more"), "{}", summary.shown());
+        assert!(
+            summary.render().contains("21 and 8999999999999999978 more"),
+            "{}",
+            summary.render()
+        );
     }
 }

@@ -14,12 +14,12 @@ use std::sync::mpsc;
 use serde_json::{Value, json};
 use shardlab::LABS;
 use shardlab::base::hash::position;
-use shardlab::session::shrink::Shrink;
+use shardlab::session::shrink::Shrinker;
 use shardlab::session::{Session, Verdict, with_seed};
 
-use self::seed::{Range, Share};
-use self::summary::Summary;
-use crate::scenario::report::{FAILS, outcome, report, understood};
+use self::seed::{SeedRange, SweepPart};
+use self::summary::SweepSummary;
+use crate::scenario::report::{FAILS, open_validated, outcome, run_scenario};
 use crate::{fs, terminal};
 
 /// A sweep could not be run.
@@ -37,16 +37,16 @@ pub enum SweepError {
 
 /// Arguments of `shardlab sweep`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Sweep {
+pub struct SweepArgs {
     /// The scenario file.
     file: PathBuf,
     /// Half-open range of seeds, such as `1..1000`.
     #[arg(long)]
-    seeds: Range,
+    seeds: SeedRange,
     /// Run only part `K/N` of the seeds. By default the part is read from the environment:
     /// Kubernetes, Slurm, a CI matrix, or `SHARDLAB_PART_INDEX` (from 0) and `SHARDLAB_PART_COUNT`.
     #[arg(long)]
-    part: Option<Share>,
+    part: Option<SweepPart>,
     /// Print one line of JSON per seed, in order, for `shardlab merge`.
     #[arg(long)]
     json: bool,
@@ -56,27 +56,27 @@ pub struct Sweep {
     shrink: bool,
 }
 
-const TEXTS_MAX: usize = 3;
+const MAX_REPRODUCERS: usize = 3;
 
 /// Returns whether all expectations hold for every seed.
-pub fn sweep(args: &Sweep) -> Result<bool, SweepError> {
+pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     let name = args.file.display().to_string();
     let text = fs::read(&args.file)?;
-    let session = understood(&name, &text)?;
-    let share = part(args.part)?;
+    let session = open_validated(&name, &text)?;
+    let share = resolve_part(args.part)?;
     let seeds: Vec<u64> = share.seeds(args.seeds).collect();
     if seeds.is_empty() {
         // Standard output is reserved for the records that `merge` reads.
-        eprintln!("{}", nobody(share, args.seeds));
+        eprintln!("{}", empty_part_message(share, args.seeds));
         return Ok(true);
     }
     let bar = terminal::bar(&name, seeds.len() as u64);
     // A seed-independent digest lets `merge` verify that parts ran the same scenario.
     let digest = format!("{:016x}", position(&session.text_with_seed(0)));
     let mut lines = Vec::new();
-    every(
+    parallel_for_each(
         &seeds,
-        |seed| line(&name, &text, &with_seed(&text, seed), &digest, args.seeds),
+        |seed| run_seed(&name, &text, &with_seed(&text, seed), &digest, args.seeds),
         |line| -> Result<(), SweepError> {
             bar.inc(1);
             let line = line?.to_string();
@@ -88,16 +88,16 @@ pub fn sweep(args: &Sweep) -> Result<bool, SweepError> {
         },
     )?;
     bar.finish_and_clear();
-    let summary = Summary::join(lines.iter().map(String::as_str))?;
+    let summary = SweepSummary::from_lines(lines.iter().map(String::as_str))?;
     let (failing, undecided, untested) =
         (summary.failing(), summary.undecided(), summary.untested());
     if !args.json {
-        print!("{}", summary.counts());
+        print!("{}", summary.render_counts());
         if let (true, Some(seed)) = (args.shrink, failing.first()) {
-            print!("{}", shrunk(session.beside(&session.text_with_seed(*seed))));
+            print!("{}", shrink_failure(session.open_sibling(&session.text_with_seed(*seed))));
             return Ok(false);
         }
-        for seed in failing.iter().take(TEXTS_MAX) {
+        for seed in failing.iter().take(MAX_REPRODUCERS) {
             println!("\n# Fails; this text reproduces it:\n{}", session.text_with_seed(*seed));
         }
         let others = [
@@ -109,45 +109,45 @@ pub fn sweep(args: &Sweep) -> Result<bool, SweepError> {
             println!("\n# {words}:\n{}", session.text_with_seed(seeds[0]));
         }
     }
-    Ok(summary.held())
+    Ok(summary.all_passed())
 }
 
-fn nobody(share: Share, seeds: Range) -> String {
-    let Range { start, end } = seeds;
+fn empty_part_message(share: SweepPart, seeds: SeedRange) -> String {
+    let SeedRange { start, end } = seeds;
     format!("No seed of {start}..{end} falls into part {share}: there is nothing to run.")
 }
 
 /// `--part` takes precedence over the job array's environment.
-fn part(asked: Option<Share>) -> Result<Share, SweepError> {
-    if let Some(share) = asked {
+fn resolve_part(explicit: Option<SweepPart>) -> Result<SweepPart, SweepError> {
+    if let Some(share) = explicit {
         return Ok(share);
     }
-    let Some(found) = job_array::found(|name| std::env::var(name).ok())? else {
-        return Ok(Share::WHOLE);
+    let Some(found) = job_array::detect_part(|name| std::env::var(name).ok())? else {
+        return Ok(SweepPart::WHOLE);
     };
     eprintln!("part {} of the seeds, by {}", found.share, found.source);
     Ok(found.share)
 }
 
 /// Minimizes the scenario while preserving its first failing expectation.
-fn shrunk(mut session: Session) -> String {
-    session.run_through();
+fn shrink_failure(mut session: Session) -> String {
+    session.run_to_end();
     let verdicts = session.verdicts();
     let fails = |verdict: &&Verdict| outcome(verdict) == FAILS;
     let Some(broken) = verdicts.iter().find(fails) else {
         return String::new();
     };
-    let mut shrink = Shrink::new(LABS, session.text(), &broken.text).reading(session.files());
+    let mut shrink = Shrinker::new(LABS, session.text(), &broken.text).with_files(session.files());
     let bar = terminal::spinner("shrinking");
     while !shrink.step() {
         bar.set_message(format!(
             "shrinking: {} texts tried, {} statements left",
-            shrink.tried(),
-            shrink.left()
+            shrink.attempts(),
+            shrink.remaining_statements()
         ));
     }
     bar.finish_and_clear();
-    let tried = shrink.tried();
+    let tried = shrink.attempts();
     format!(
         "\n# The shortest text of {tried} in which \"{}\" fails:\n{}",
         broken.text,
@@ -156,15 +156,15 @@ fn shrunk(mut session: Session) -> String {
 }
 
 /// Runs `seeded` and returns its JSON record, with line numbers relative to `text`.
-fn line(
+fn run_seed(
     name: &str,
     text: &str,
     seeded: &str,
     digest: &str,
-    range: Range,
+    range: SeedRange,
 ) -> Result<Value, SweepError> {
-    let mut report = report(name, seeded)?;
-    report.tell_of(text, seeded);
+    let mut report = run_scenario(name, seeded)?;
+    report.restore_line_numbers(text, seeded);
     let mut value = report.json();
     value["text"] = json!(digest);
     value["range"] = json!([range.start, range.end]);
@@ -172,10 +172,10 @@ fn line(
 }
 
 /// Runs `work` on all cores and consumes the results in seed order, stopping at the first error.
-fn every<T: Send, E>(
+fn parallel_for_each<T: Send, E>(
     seeds: &[u64],
     work: impl Fn(u64) -> T + Sync,
-    mut take: impl FnMut(T) -> Result<(), E>,
+    mut consume: impl FnMut(T) -> Result<(), E>,
 ) -> Result<(), E> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let next = AtomicUsize::new(0);
@@ -187,21 +187,21 @@ fn every<T: Send, E>(
             let (next, work) = (&next, &work);
             scope.spawn(move || {
                 loop {
-                    let place = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(seed) = seeds.get(place) else { break };
-                    if sender.send((place, work(*seed))).is_err() {
+                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    let Some(seed) = seeds.get(index) else { break };
+                    if sender.send((index, work(*seed))).is_err() {
                         break;
                     }
                 }
             });
         }
         drop(sender);
-        let (mut waiting, mut wanted) = (BTreeMap::new(), 0);
-        for (place, result) in results {
-            waiting.insert(place, result);
-            while let Some(result) = waiting.remove(&wanted) {
-                wanted += 1;
-                if let Err(problem) = take(result) {
+        let (mut reorder_buffer, mut next_index) = (BTreeMap::new(), 0);
+        for (index, result) in results {
+            reorder_buffer.insert(index, result);
+            while let Some(result) = reorder_buffer.remove(&next_index) {
+                next_index += 1;
+                if let Err(problem) = consume(result) {
                     // Stop handing out seeds; running ones finish.
                     next.store(seeds.len(), Ordering::Relaxed);
                     return Err(problem);
@@ -218,37 +218,37 @@ mod tests {
     use crate::error::describe;
 
     #[test]
-    fn a_mistake_is_told_in_the_line_where_it_stands() {
-        let told = describe(&understood("a.lab", "rng 4 nodes\n").map(drop).unwrap_err());
-        assert!(told.starts_with("a.lab:1:1: error:"), "{told}");
-        let told = describe(&understood("a.lab", "# nothing yet\n").map(drop).unwrap_err());
-        assert!(told.starts_with("a.lab: nothing to run"), "{told}");
+    fn errors_report_original_line() {
+        let message = describe(&open_validated("a.lab", "rng 4 nodes\n").map(drop).unwrap_err());
+        assert!(message.starts_with("a.lab:1:1: error:"), "{message}");
+        let message = describe(&open_validated("a.lab", "# nothing yet\n").map(drop).unwrap_err());
+        assert!(message.starts_with("a.lab: nothing to run"), "{message}");
         let dir = tempfile::tempdir().unwrap();
-        let args = Sweep {
+        let args = SweepArgs {
             file: dir.path().join("mistake.lab"),
-            seeds: Range { start: 0, end: 2 },
+            seeds: SeedRange { start: 0, end: 2 },
             part: None,
             json: false,
             shrink: false,
         };
         fs::write(&args.file, "rng 4 nodes\n").unwrap();
-        let told = describe(&sweep(&args).unwrap_err());
-        assert!(told.contains("mistake.lab:1:1: error:"), "{told}");
+        let message = describe(&sweep(&args).unwrap_err());
+        assert!(message.contains("mistake.lab:1:1: error:"), "{message}");
     }
 
     #[test]
-    fn a_part_without_seeds_says_so() {
-        let (share, seeds) = (Share { number: 200, of: 300 }, Range { start: 0, end: 100 });
+    fn reports_empty_part() {
+        let (share, seeds) = (SweepPart { number: 200, of: 300 }, SeedRange { start: 0, end: 100 });
         assert_eq!(share.seeds(seeds).count(), 0);
-        let told = nobody(share, seeds);
-        assert_eq!(told, "No seed of 0..100 falls into part 200/300: there is nothing to run.");
+        let message = empty_part_message(share, seeds);
+        assert_eq!(message, "No seed of 0..100 falls into part 200/300: there is nothing to run.");
     }
 
     #[test]
-    fn results_come_in_the_order_of_the_seeds_and_an_error_ends_the_work() {
+    fn results_are_ordered_and_stop_on_error() {
         let seeds: Vec<u64> = (0..500).collect();
         let mut seen = Vec::new();
-        let took: Result<(), ()> = every(
+        let result: Result<(), ()> = parallel_for_each(
             &seeds,
             |seed| seed,
             |seed| {
@@ -256,8 +256,8 @@ mod tests {
                 Ok(())
             },
         );
-        assert_eq!((took, seen), (Ok(()), seeds.clone()));
-        let stop = every(
+        assert_eq!((result, seen), (Ok(()), seeds.clone()));
+        let stop = parallel_for_each(
             &seeds,
             |seed| seed,
             |seed| if seed == 7 { Err("stop".to_owned()) } else { Ok(()) },
@@ -266,22 +266,22 @@ mod tests {
     }
 
     #[test]
-    fn remarks_are_told_once_with_the_number_of_their_seeds() {
+    fn remarks_are_grouped_with_seed_counts() {
         let text =
             "raft 3 nodes\nend 3s\nat 1s drop n1 -> c9\nat 2s c9: get x\nnemesis jump, until 3s\n";
         let session = Session::open(LABS, text);
-        let range = Range { start: 0, end: 5 };
+        let range = SeedRange { start: 0, end: 5 };
         let lines = (0..5).map(|seed| {
-            line("a.lab", text, &session.text_with_seed(seed), "a", range).unwrap().to_string()
+            run_seed("a.lab", text, &session.text_with_seed(seed), "a", range).unwrap().to_string()
         });
         let lines: Vec<String> = lines.collect();
-        let summary = Summary::join(lines.iter().map(String::as_str)).unwrap();
-        let counts = summary.counts();
-        for wanted in [
+        let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
+        let counts = summary.render_counts();
+        for expected in [
             "remark on line 3 (5 of 5): This changed nothing: it met no message",
             "remark on line 5 (5 of 5): \"jump\" does nothing here",
         ] {
-            assert!(counts.contains(wanted), "{wanted}: {counts}");
+            assert!(counts.contains(expected), "{expected}: {counts}");
         }
         let json = summary.json();
         assert_eq!(

@@ -14,57 +14,57 @@ pub enum ParseError {
 
 /// A half-open range.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Range {
+pub struct SeedRange {
     pub start: u64,
     pub end: u64,
 }
 
-impl FromStr for Range {
+impl FromStr for SeedRange {
     type Err = ParseError;
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
-        let wrong = || ParseError::Range;
-        let (start, end) = text.split_once("..").ok_or_else(wrong)?;
-        let number = |text: &str| text.parse().map_err(|_| wrong());
+        let invalid = || ParseError::Range;
+        let (start, end) = text.split_once("..").ok_or_else(invalid)?;
+        let number = |text: &str| text.parse().map_err(|_| invalid());
         let (start, end) = (number(start)?, number(end)?);
-        if start < end { Ok(Self { start, end }) } else { Err(wrong()) }
+        if start < end { Ok(Self { start, end }) } else { Err(invalid()) }
     }
 }
 
 /// Part K of N takes every Nth seed, starting with the Kth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Share {
+pub struct SweepPart {
     /// Which part, counted from 1.
     pub number: u64,
     /// How many parts.
     pub of: u64,
 }
 
-impl Share {
+impl SweepPart {
     pub const WHOLE: Self = Self { number: 1, of: 1 };
 
-    pub fn seeds(self, range: Range) -> impl Iterator<Item = u64> {
+    pub fn seeds(self, range: SeedRange) -> impl Iterator<Item = u64> {
         let first = range.start.saturating_add(self.number - 1);
         let step = usize::try_from(self.of).unwrap_or(usize::MAX);
         (first..range.end).step_by(step)
     }
 }
 
-impl fmt::Display for Share {
+impl fmt::Display for SweepPart {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(formatter, "{}/{}", self.number, self.of)
     }
 }
 
-impl FromStr for Share {
+impl FromStr for SweepPart {
     type Err = ParseError;
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
-        let wrong = || ParseError::Part;
-        let (number, of) = text.split_once('/').ok_or_else(wrong)?;
-        let read = |text: &str| text.parse().map_err(|_| wrong());
+        let invalid = || ParseError::Part;
+        let (number, of) = text.split_once('/').ok_or_else(invalid)?;
+        let read = |text: &str| text.parse().map_err(|_| invalid());
         let (number, of) = (read(number)?, read(of)?);
-        if (1..=of).contains(&number) { Ok(Self { number, of }) } else { Err(wrong()) }
+        if (1..=of).contains(&number) { Ok(Self { number, of }) } else { Err(invalid()) }
     }
 }
 
@@ -73,20 +73,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ranges_and_parts_are_read_and_refused() {
-        assert_eq!("3..7".parse(), Ok(Range { start: 3, end: 7 }));
-        assert!("7..3".parse::<Range>().is_err() && "7".parse::<Range>().is_err());
-        assert_eq!("2/5".parse(), Ok(Share { number: 2, of: 5 }));
-        assert!("6/5".parse::<Share>().is_err() && "0/5".parse::<Share>().is_err());
+    fn parses_ranges_and_parts() {
+        assert_eq!("3..7".parse(), Ok(SeedRange { start: 3, end: 7 }));
+        assert!("7..3".parse::<SeedRange>().is_err() && "7".parse::<SeedRange>().is_err());
+        assert_eq!("2/5".parse(), Ok(SweepPart { number: 2, of: 5 }));
+        assert!("6/5".parse::<SweepPart>().is_err() && "0/5".parse::<SweepPart>().is_err());
     }
 
     #[test]
     fn parts_cover_a_range_without_overlap() {
-        let range = Range { start: 10, end: 33 };
-        let share = |number| Share { number, of: 4 }.seeds(range);
+        let range = SeedRange { start: 10, end: 33 };
+        let share = |number| SweepPart { number, of: 4 }.seeds(range);
         let mut seeds: Vec<u64> = (1..=4).flat_map(share).collect();
         seeds.sort_unstable();
-        assert_eq!(seeds, Share::WHOLE.seeds(range).collect::<Vec<_>>());
+        assert_eq!(seeds, SweepPart::WHOLE.seeds(range).collect::<Vec<_>>());
         assert_eq!(seeds.len(), 23);
     }
 }

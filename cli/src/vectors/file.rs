@@ -8,14 +8,14 @@ use super::VectorError;
 use crate::fs;
 
 #[derive(Debug, Clone)]
-pub struct File {
+pub struct VectorFile {
     path: PathBuf,
     header: Value,
     vectors: Vec<Value>,
 }
 
 #[derive(Debug, Clone, Default)]
-pub struct Count {
+pub struct VectorReport {
     pub vectors: usize,
     /// Number of matching fields.
     pub fields: u64,
@@ -24,14 +24,14 @@ pub struct Count {
 }
 
 /// Header fields that are themselves to be checked.
-const CHECKED: [&str; 2] = ["smhasher_verification", "crc16_check"];
+const HEADER_CHECKSUMS: [&str; 2] = ["smhasher_verification", "crc16_check"];
 
-impl File {
+impl VectorFile {
     pub fn read(path: &Path) -> Result<Self, VectorError> {
-        Self::of(path, &fs::read(path)?)
+        Self::parse(path, &fs::read(path)?)
     }
 
-    pub fn of(path: &Path, content: &str) -> Result<Self, VectorError> {
+    pub fn parse(path: &Path, content: &str) -> Result<Self, VectorError> {
         let mut header: Value = serde_json::from_str(content)
             .map_err(|source| VectorError::Json { path: path.into(), source })?;
         let Some(Value::Array(vectors)) = header.get_mut("vectors").map(Value::take) else {
@@ -45,7 +45,7 @@ impl File {
 
     /// The vectors, followed by `null` if the header has checksums of its own.
     fn entries(&self) -> Vec<&Value> {
-        let has_checksum = CHECKED.iter().any(|field| self.header.get(field).is_some());
+        let has_checksum = HEADER_CHECKSUMS.iter().any(|field| self.header.get(field).is_some());
         self.vectors.iter().chain(has_checksum.then_some(&Value::Null)).collect()
     }
 
@@ -57,14 +57,14 @@ impl File {
     }
 
     /// Checks every vector in this process.
-    pub fn check(&self) -> Result<Count, VectorError> {
+    pub fn check(&self) -> Result<VectorReport, VectorError> {
         self.grade(&self.requests().iter().map(|it| oracle::answer(it)).collect::<Vec<_>>())
     }
 
     /// Counts the answers to [`Self::requests`]. Fails if no vector was recognized.
-    pub fn grade(&self, answers: &[String]) -> Result<Count, VectorError> {
+    pub fn grade(&self, answers: &[String]) -> Result<VectorReport, VectorError> {
         let entries = self.entries();
-        let mut count = Count { vectors: self.vectors.len(), ..Count::default() };
+        let mut count = VectorReport { vectors: self.vectors.len(), ..VectorReport::default() };
         let mut unknown = 0;
         for (entry, answer) in entries.iter().zip(answers) {
             match answer.strip_prefix("ok ").and_then(|fields| fields.parse::<u64>().ok()) {
@@ -91,12 +91,12 @@ impl File {
     }
 }
 
-impl Count {
+impl VectorReport {
     #[must_use]
-    pub fn line(&self, file: &File) -> String {
-        let said = if self.failures.is_empty() { "ok" } else { "FAILED" };
+    pub fn summary_line(&self, file: &VectorFile) -> String {
+        let status = if self.failures.is_empty() { "ok" } else { "FAILED" };
         format!(
-            "{:<36} {:>4} vectors, {:>4} fields  {said}",
+            "{:<36} {:>4} vectors, {:>4} fields  {status}",
             file.name(),
             self.vectors,
             self.fields
@@ -104,7 +104,7 @@ impl Count {
     }
 
     #[must_use]
-    pub fn json(&self, file: &File) -> Value {
+    pub fn json(&self, file: &VectorFile) -> Value {
         json!({
             "file": file.name(),
             "vectors": self.vectors,

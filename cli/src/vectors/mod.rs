@@ -4,7 +4,7 @@ mod file;
 
 use std::path::PathBuf;
 
-pub use file::{Count, File};
+pub use file::{VectorFile, VectorReport};
 
 use crate::fs;
 
@@ -23,7 +23,7 @@ pub enum VectorError {
 
 /// Arguments of `shardlab vectors`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Vectors {
+pub struct VectorsArgs {
     /// Vector files, or directories of `.json` files.
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
@@ -34,26 +34,27 @@ pub struct Vectors {
 }
 
 /// Returns whether every vector matches.
-pub fn vectors(args: &Vectors) -> Result<bool, VectorError> {
+pub fn vectors(args: &VectorsArgs) -> Result<bool, VectorError> {
     let files = files(&args.paths)?;
-    let files: Vec<File> = files.iter().map(|path| File::read(path)).collect::<Result<_, _>>()?;
+    let files: Vec<VectorFile> =
+        files.iter().map(|path| VectorFile::read(path)).collect::<Result<_, _>>()?;
 
-    let (mut all, mut failed) = (0, 0);
+    let (mut total, mut failed) = (0, 0);
     for file in &files {
-        let count = file.check()?;
-        all += count.vectors;
-        failed += count.failures.len();
+        let report = file.check()?;
+        total += report.vectors;
+        failed += report.failures.len();
         if args.json {
-            println!("{}", count.json(file));
+            println!("{}", report.json(file));
         } else {
-            println!("{}", count.line(file));
+            println!("{}", report.summary_line(file));
         }
-        for failure in &count.failures {
+        for failure in &report.failures {
             eprintln!("  {failure}");
         }
     }
     if !args.json {
-        println!("{all} vectors in {} files, {failed} failed", files.len());
+        println!("{total} vectors in {} files, {failed} failed", files.len());
     }
     Ok(failed == 0)
 }

@@ -6,7 +6,7 @@ use std::process::{Command, Output};
 
 use shardlab_cli::fs;
 
-const TEXT: &str = "\
+const SCENARIO: &str = "\
 title    Three nodes
 end      1s
 ring     a: 3 nodes, 8 vnodes
@@ -16,38 +16,38 @@ expect   lost = 0
 expect   messages < 110
 ";
 
-const LAB: &str = env!("CARGO_BIN_EXE_shardlab");
+const BINARY: &str = env!("CARGO_BIN_EXE_shardlab");
 const SEEDS: &str = "1..50";
 
 /// An empty folder with the scenario in it.
 fn folder(name: &str) -> PathBuf {
     let folder = crate::scratch().join("deploy").join(name);
     drop(std::fs::remove_dir_all(&folder));
-    fs::write(&folder.join("scenario.lab"), TEXT).expect("a scenario");
+    fs::write(&folder.join("scenario.lab"), SCENARIO).expect("a scenario");
     folder
 }
 
-fn deployed(name: &str) -> String {
+fn read_deploy_file(name: &str) -> String {
     fs::read(&crate::root().join("deploy").join(name)).expect("a file to deploy")
 }
 
 /// Runs a program in a clean environment with `shardlab` on the path.
 fn shell(folder: &Path, program: &str, arguments: &[&str], variables: &[(&str, String)]) -> Output {
-    let beside = Path::new(LAB).parent().expect("a folder").display();
+    let bin_dir = Path::new(BINARY).parent().expect("a folder").display();
     let mut command = Command::new(program);
     command.args(arguments).current_dir(folder).env_clear();
-    command.env("PATH", format!("{beside}:/usr/local/bin:/usr/bin:/bin"));
+    command.env("PATH", format!("{bin_dir}:/usr/local/bin:/usr/bin:/bin"));
     command.envs(variables.iter().map(|(name, value)| (name, value)));
     command.output().expect("a shell")
 }
 
-fn done(output: &Output) {
+fn assert_success(output: &Output) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 /// Returns standard output and the exit code.
-fn lab(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
-    let output = shell(folder, LAB, arguments, &[]);
+fn shardlab(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
+    let output = shell(folder, BINARY, arguments, &[]);
     (String::from_utf8_lossy(&output.stdout).into_owned(), output.status.code())
 }
 
@@ -58,65 +58,65 @@ fn parts(folder: &Path) -> Vec<String> {
 }
 
 /// Some seeds of the scenario fail on purpose.
-fn joined_as_one(folder: &Path, count: usize) {
-    let (whole, code) = lab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
+fn assert_merge_matches_full_sweep(folder: &Path, count: usize) {
+    let (whole, code) = shardlab(folder, &["sweep", "scenario.lab", "--seeds", SEEDS]);
     let counts = whole.split("\n\n#").next().unwrap_or_default();
     assert!(counts.contains("49 seeds") && code == Some(1), "{whole}");
     let parts = parts(folder);
     assert_eq!(parts.len(), count);
     let mut arguments = vec!["merge"];
     arguments.extend(parts.iter().map(String::as_str));
-    let (joined, code) = lab(folder, &arguments);
+    let (joined, code) = shardlab(folder, &arguments);
     assert_eq!((joined.trim_end(), code), (counts.trim_end(), Some(1)));
 }
 
-fn number(text: &str, words: &str) -> u64 {
-    let rest = text.split_once(words).unwrap_or_else(|| panic!("no {words:?}")).1;
+fn number_after(text: &str, marker: &str) -> u64 {
+    let rest = text.split_once(marker).unwrap_or_else(|| panic!("no {marker:?}")).1;
     let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
     digits.parse().expect("a number")
 }
 
 /// Unfolds the YAML block scalar after `marker`.
-fn folded(text: &str, words: &str) -> String {
-    let rest = text.split_once(words).unwrap_or_else(|| panic!("no {words:?}")).1;
+fn folded_block_after(text: &str, marker: &str) -> String {
+    let rest = text.split_once(marker).unwrap_or_else(|| panic!("no {marker:?}")).1;
     let mut lines = rest.lines().skip(1).peekable();
-    let deep = |line: &str| line.len() - line.trim_start().len();
-    let depth = lines.peek().map_or(0, |line| deep(line));
-    lines.take_while(|line| deep(line) == depth).map(str::trim).collect::<Vec<_>>().join(" ")
+    let indent = |line: &str| line.len() - line.trim_start().len();
+    let depth = lines.peek().map_or(0, |line| indent(line));
+    lines.take_while(|line| indent(line) == depth).map(str::trim).collect::<Vec<_>>().join(" ")
 }
 
 #[test]
 fn pods_of_a_job_share_a_sweep() {
-    let (folder, job) = (folder("job"), deployed("job.yaml"));
-    let count = number(&job, "completions: ");
-    let handed = number(&job, "SHARDLAB_PART_COUNT\n              value: \"");
-    assert_eq!(count, handed, "the Job hands over another count than it has completions");
-    let place = folder.display().to_string();
-    let command = folded(&job, "- >-");
-    let command = command.replace("/scenario/", &format!("{place}/"));
-    let command = command.replace("/parts/", &format!("{place}/"));
+    let (folder, job) = (folder("job"), read_deploy_file("job.yaml"));
+    let count = number_after(&job, "completions: ");
+    let declared = number_after(&job, "SHARDLAB_PART_COUNT\n              value: \"");
+    assert_eq!(count, declared, "the Job hands over another count than it has completions");
+    let path = folder.display().to_string();
+    let command = folded_block_after(&job, "- >-");
+    let command = command.replace("/scenario/", &format!("{path}/"));
+    let command = command.replace("/parts/", &format!("{path}/"));
     let pod = |index: u64, seeds: &str| {
         let variables = [
             ("JOB_COMPLETION_INDEX", index.to_string()),
-            ("SHARDLAB_PART_COUNT", handed.to_string()),
+            ("SHARDLAB_PART_COUNT", declared.to_string()),
             ("SEEDS", seeds.to_owned()),
         ];
         shell(&folder, "sh", &["-c", &command], &variables)
     };
-    (0..count).for_each(|index| done(&pod(index, SEEDS)));
-    joined_as_one(&folder, count as usize);
+    (0..count).for_each(|index| assert_success(&pod(index, SEEDS)));
+    assert_merge_matches_full_sweep(&folder, count as usize);
     // Bad input keeps its exit code, so that the Job fails at once; so does an index too many.
     assert_eq!(pod(0, "9..1").status.code(), Some(2));
     assert_eq!(pod(count, SEEDS).status.code(), Some(2));
 }
 
 #[test]
-fn tasks_of_a_slurm_array_share_a_sweep_and_the_killed_run_again() {
-    let (folder, script) = (folder("slurm"), deployed("array.sbatch"));
-    let last = number(&script, "--array=0-");
-    let count = number(&script, "SHARDLAB_PART_COUNT=");
+fn slurm_array_supports_resubmission() {
+    let (folder, script) = (folder("slurm"), read_deploy_file("array.sbatch"));
+    let last = number_after(&script, "--array=0-");
+    let count = number_after(&script, "SHARDLAB_PART_COUNT=");
     assert_eq!(last + 1, count, "the script hands over another count than its array has");
-    let place = crate::root().join("deploy/array.sbatch").display().to_string();
+    let path = crate::root().join("deploy/array.sbatch").display().to_string();
     let task = |id: u64, min: u64, max: u64, count: u64| {
         let variables = [("ID", id), ("MIN", min), ("MAX", max), ("COUNT", count), ("STEP", 1)];
         let variables = variables.map(|(end, value)| {
@@ -129,10 +129,15 @@ fn tasks_of_a_slurm_array_share_a_sweep_and_the_killed_run_again() {
             };
             (name, value.to_string())
         });
-        done(&shell(&folder, "bash", &[&place, "scenario.lab", SEEDS, "parts"], &variables));
+        assert_success(&shell(
+            &folder,
+            "bash",
+            &[&path, "scenario.lab", SEEDS, "parts"],
+            &variables,
+        ));
     };
     (0..count).for_each(|id| task(id, 0, last, count));
-    joined_as_one(&folder, count as usize);
+    assert_merge_matches_full_sweep(&folder, count as usize);
     // Two tasks were killed: one within a line, one before its first. Their seeds are missing.
     let file = |id: u64| folder.join(format!("parts/part-{id}.jsonl"));
     let half = fs::read(&file(3)).expect("a part");
@@ -141,22 +146,22 @@ fn tasks_of_a_slurm_array_share_a_sweep_and_the_killed_run_again() {
     let files = parts(&folder);
     let mut merge = vec!["merge"];
     merge.extend(files.iter().map(String::as_str));
-    let (told, _) = lab(&folder, &merge);
-    assert!(told.contains("missing seeds: "), "{told}");
+    let (stdout, _) = shardlab(&folder, &merge);
+    assert!(stdout.contains("missing seeds: "), "{stdout}");
     // `sbatch --array=3,7`
     [3, 7].iter().for_each(|id| task(*id, 3, 7, 2));
-    joined_as_one(&folder, count as usize);
+    assert_merge_matches_full_sweep(&folder, count as usize);
 }
 
 #[test]
 fn jobs_of_a_matrix_share_a_sweep() {
-    let (folder, workflow) = (folder("matrix"), deployed("sweep.yml"));
-    for handed in ["INDEX: ${{ strategy.job-index }}", "COUNT: ${{ strategy.job-total }}"] {
-        assert!(workflow.contains(&format!("SHARDLAB_PART_{handed}")), "no {handed}");
+    let (folder, workflow) = (folder("matrix"), read_deploy_file("sweep.yml"));
+    for declared in ["INDEX: ${{ strategy.job-index }}", "COUNT: ${{ strategy.job-total }}"] {
+        assert!(workflow.contains(&format!("SHARDLAB_PART_{declared}")), "no {declared}");
     }
     let list = workflow.split_once("part: [").and_then(|(_, rest)| rest.split_once(']'));
     let count = list.map_or(0, |(list, _)| list.split(',').count());
-    let command = folded(&workflow, "the job has done its work.\n      - run: >-");
+    let command = folded_block_after(&workflow, "the job has done its work.\n      - run: >-");
     let command = command.replace("target/fast/shardlab", "shardlab");
     for index in 0..count {
         let variables = [
@@ -165,27 +170,33 @@ fn jobs_of_a_matrix_share_a_sweep() {
             ("SCENARIO", "scenario.lab".to_owned()),
             ("SEEDS", SEEDS.to_owned()),
         ];
-        done(&shell(&folder, "bash", &["-e", "-c", &command], &variables));
+        assert_success(&shell(&folder, "bash", &["-e", "-c", &command], &variables));
     }
-    joined_as_one(&folder, count);
+    assert_merge_matches_full_sweep(&folder, count);
 }
 
 #[test]
-fn a_part_that_is_asked_for_wins_and_a_contradiction_is_bad_input() {
+fn part_flag_overrides_environment_and_conflicts_fail() {
     let folder = folder("asked");
     let sweep = ["sweep", "scenario.lab", "--seeds", SEEDS, "--json"];
     let four = [("CI_NODE_INDEX", "2".to_owned()), ("CI_NODE_TOTAL", "4".to_owned())];
     let lines = |output: &Output| output.stdout.iter().filter(|byte| **byte == b'\n').count();
-    let taken = shell(&folder, LAB, &sweep, &four);
-    assert_eq!(lines(&taken), 12);
-    let said = String::from_utf8_lossy(&taken.stderr);
-    assert!(said.contains("part 2/4 of the seeds, by CI_NODE_INDEX=2 CI_NODE_TOTAL=4"), "{said}");
-    let asked = shell(&folder, LAB, &[&sweep[..], &["--part", "1/1"]].concat(), &four);
-    assert_eq!(lines(&asked), 49);
+    let detected = shell(&folder, BINARY, &sweep, &four);
+    assert_eq!(lines(&detected), 12);
+    let stderr = String::from_utf8_lossy(&detected.stderr);
+    assert!(
+        stderr.contains("part 2/4 of the seeds, by CI_NODE_INDEX=2 CI_NODE_TOTAL=4"),
+        "{stderr}"
+    );
+    let explicit = shell(&folder, BINARY, &[&sweep[..], &["--part", "1/1"]].concat(), &four);
+    assert_eq!(lines(&explicit), 49);
     let mut both = four.to_vec();
     both.extend([("JOB_COMPLETION_INDEX", "2".into()), ("SHARDLAB_PART_COUNT", "4".into())]);
-    let refused = shell(&folder, LAB, &sweep, &both);
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains("JOB_COMPLETION_INDEX=2") && said.contains("selects part 2/4"), "{said}");
+    let refused = shell(&folder, BINARY, &sweep, &both);
+    let stderr = String::from_utf8_lossy(&refused.stderr);
+    assert!(
+        stderr.contains("JOB_COMPLETION_INDEX=2") && stderr.contains("selects part 2/4"),
+        "{stderr}"
+    );
     assert_eq!(refused.status.code(), Some(2));
 }

@@ -8,12 +8,12 @@ use serde_json::Value;
 use shardlab_cli::fs;
 use shardlab_test_scale::report_skipped;
 
-fn judged(kind: &str, text: &str, budget: u64) -> Value {
+fn check(kind: &str, text: &str, budget: u64) -> Value {
     serde_json::from_str(&oracle::judge(kind, text.as_bytes(), budget)).expect("an answer")
 }
 
 #[test]
-fn a_violation_is_told_with_the_smallest_history_that_proves_it() {
+fn reports_minimal_counterexample() {
     let file = crate::root().join("tests/golden/histories/etcd.no.stale_read.log");
     let stale = fs::read(&file).expect("our own");
     // Irrelevant writes, which minimization must remove.
@@ -27,9 +27,9 @@ fn a_violation_is_told_with_the_smallest_history_that_proves_it() {
         text.push_str(line);
         text.push('\n');
     }
-    let told = judged("etcd", &text, u64::MAX);
-    assert_eq!(told["culprit"]["line"], 106);
-    let smallest: Vec<&str> = told["smallest"]
+    let report = check("etcd", &text, u64::MAX);
+    assert_eq!(report["culprit"]["line"], 106);
+    let smallest: Vec<&str> = report["smallest"]
         .as_array()
         .expect("a list")
         .iter()
@@ -39,17 +39,17 @@ fn a_violation_is_told_with_the_smallest_history_that_proves_it() {
 }
 
 #[test]
-fn what_is_spent_is_unknown() {
+fn exhausted_budget_yields_unknown() {
     let text = fs::read(
         &crate::root().join("tests/golden/histories/etcd.yes.lost_answer_took_effect_later.log"),
     );
     let text = text.expect("our own");
-    assert_eq!(judged("etcd", &text, 1)["verdict"], "unknown");
-    assert_eq!(judged("etcd", &text, u64::MAX)["verdict"], "linearizable");
+    assert_eq!(check("etcd", &text, 1)["verdict"], "unknown");
+    assert_eq!(check("etcd", &text, u64::MAX)["verdict"], "linearizable");
 }
 
 #[test]
-fn fifty_megabytes_are_read_and_judged() {
+fn checks_fifty_megabyte_history() {
     use std::fmt::Write as _;
     let mut text = String::new();
     let mut at = 0;
@@ -63,20 +63,20 @@ fn fifty_megabytes_are_read_and_judged() {
         }
         at += 1;
     }
-    let began = Instant::now();
-    assert_eq!(judged("jepsen", &text, u64::MAX)["verdict"], "linearizable");
-    assert!(began.elapsed().as_secs() < 60, "{:?}", began.elapsed());
+    let start = Instant::now();
+    assert_eq!(check("jepsen", &text, u64::MAX)["verdict"], "linearizable");
+    assert!(start.elapsed().as_secs() < 60, "{:?}", start.elapsed());
 }
 
 /// Runs `shardlab check` and returns its exit code and combined output.
 fn command(arguments: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
     let output = command.arg("check").args(arguments).output().expect("the binary runs");
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.code(), String::from_utf8_lossy(&said).into_owned())
+    let printed = [output.stdout, output.stderr].concat();
+    (output.status.code(), String::from_utf8_lossy(&printed).into_owned())
 }
 
-fn own(name: &str) -> String {
+fn golden(name: &str) -> String {
     crate::root().join("tests/golden/histories").join(name).display().to_string()
 }
 
@@ -87,24 +87,27 @@ fn scratch(name: &str, content: &str) -> String {
 }
 
 #[test]
-fn the_command_ends_as_it_says() {
-    let yes = own("etcd.yes.lost_answer_took_effect_later.log");
-    let no = own("etcd.no.stale_read.log");
+fn exit_status_reflects_verdict() {
+    let yes = golden("etcd.yes.lost_answer_took_effect_later.log");
+    let no = golden("etcd.no.stale_read.log");
     assert_eq!(command(&["etcd", &yes]).0, Some(0));
-    let (code, said) = command(&["etcd", &yes, &no, "--why"]);
+    let (code, printed) = command(&["etcd", &yes, &no, "--why"]);
     assert_eq!(code, Some(1));
-    assert!(said.contains("line 6: get 1 fits no order") && said.contains("put 2"), "{said}");
+    assert!(
+        printed.contains("line 6: get 1 fits no order") && printed.contains("put 2"),
+        "{printed}"
+    );
     assert_eq!(command(&["etcd", &no, "--expect", "no"]).0, Some(0));
     assert_eq!(command(&["etcd", &yes, &no, "--expect", "no"]).0, Some(1));
     assert_eq!(command(&["etcd", &yes, "--budget", "1"]).0, Some(1), "unknown is no yes");
     assert_eq!(command(&["etcd", &no, "--budget", "1", "--expect", "no"]).0, Some(1), "and no no");
-    let (code, said) = command(&["etcd", &yes, "--json"]);
-    let line: Value = serde_json::from_str(&said).expect("a line of JSON");
+    let (code, printed) = command(&["etcd", &yes, "--json"]);
+    let line: Value = serde_json::from_str(&printed).expect("a line of JSON");
     assert_eq!((code, &line["operations"]), (Some(0), &Value::from(5)));
 }
 
 #[test]
-fn what_is_no_history_ends_with_two_and_its_place() {
+fn malformed_history_exits_2_with_location() {
     let torn = scratch(
         "torn.log",
         "INFO  jepsen.util - 3\t:invoke\t:read\tnil\nINFO  jepsen.util - 3\t:o",
@@ -118,27 +121,27 @@ fn what_is_no_history_ends_with_two_and_its_place() {
     );
     let cycle =
         scratch("cycle.json", r#"[{"process": 0, "type": "invoke", "value": [["append", 1, 1]]}]"#);
-    for (kind, file, place) in [
+    for (kind, file, location) in [
         ("etcd", torn.as_str(), "torn.log:2"),
         ("knossos-cas", &twice, "twice.edn:3"),
         ("etcd", &scratch("empty.log", ""), "empty.log:1"),
         ("elle", &cycle, "cycles"),
         ("etcd", "/there/is/no/such.log", "such.log"),
     ] {
-        let (code, said) = command(&[kind, file]);
-        assert_eq!(code, Some(2), "{said}");
-        assert!(said.contains(place), "{said}");
+        let (code, printed) = command(&[kind, file]);
+        assert_eq!(code, Some(2), "{printed}");
+        assert!(printed.contains(location), "{printed}");
     }
     assert_eq!(command(&["spoken", &torn]).0, Some(2));
 }
 
 #[test]
-fn the_transactions_of_others_get_their_verdicts() {
+fn finds_anomalies_in_elle_histories() {
     let folder = crate::root().join("../shared/outside/histories/elle");
     if !folder.is_dir() {
         return report_skipped("../shared/outside/histories is missing");
     }
-    for (file, wanted) in [
+    for (file, expected) in [
         ("list-append__g0-cycle", &["G0"][..]),
         ("list-append__g1a-aborted-read", &["G1a"]),
         ("list-append__g1c-circular-information-flow", &["G1c"]),
@@ -149,21 +152,21 @@ fn the_transactions_of_others_get_their_verdicts() {
     ] {
         let kind = if file.starts_with("rw") { "elle-register" } else { "elle-append" };
         let path = folder.join(format!("{file}.json")).display().to_string();
-        let (_, said) = command(&[kind, &path, "--json"]);
-        let told: Value = serde_json::from_str(&said).expect("an answer");
-        let found = told["anomalies"].as_array().expect("a list");
-        for name in wanted {
-            assert!(found.iter().any(|it| it["name"] == *name), "{file}: {said}");
+        let (_, printed) = command(&[kind, &path, "--json"]);
+        let report: Value = serde_json::from_str(&printed).expect("an answer");
+        let found = report["anomalies"].as_array().expect("a list");
+        for name in expected {
+            assert!(found.iter().any(|it| it["name"] == *name), "{file}: {printed}");
         }
-        assert!(said.contains("\"strict-serializable\""), "{file}: {said}");
+        assert!(printed.contains("\"strict-serializable\""), "{file}: {printed}");
     }
 }
 
 #[test]
-fn a_closed_pipe_is_no_panic() {
+fn closed_pipe_does_not_panic() {
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
     let mut words = Command::new(env!("CARGO_BIN_EXE_shardlab"));
-    let ended = words.arg("words").stdout(writer).output().expect("the binary runs");
-    assert!(ended.status.success() && ended.stderr.is_empty(), "{ended:?}");
+    let output = words.arg("words").stdout(writer).output().expect("the binary runs");
+    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
 }

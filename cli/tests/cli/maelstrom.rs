@@ -18,39 +18,39 @@ fn transactions_through_the_log_are_strictly_serializable_and_local_reads_are_no
     std::thread::scope(|scope| {
         for workload in ["txn-list-append", "txn-rw-register"] {
             scope.spawn(move || {
-                let (code, told) = route(&format!("--seconds 2 --workload {workload}"));
-                assert_eq!(code, Some(0), "{told}");
+                let (code, stdout) = route(&format!("--seconds 2 --workload {workload}"));
+                assert_eq!(code, Some(0), "{stdout}");
             });
         }
         // The clock is real, so a short run may have no stale read.
         let is_caught = |_| {
-            let (code, told) = route(
+            let (code, stdout) = route(
                 "--seconds 2 --workload txn-list-append --keys 1 --nodes 5 --clients 20 -- --reads local",
             );
-            code == Some(1) && told.contains("G-single-item-")
+            code == Some(1) && stdout.contains("G-single-item-")
         };
         assert!((0..5).any(is_caught));
     });
 }
 
 #[test]
-fn shards_move_between_processes_and_clients_see_one_store() {
-    for way in ["catch-up", "on-demand"] {
+fn migration_preserves_linearizability() {
+    for strategy in ["catch-up", "on-demand"] {
         // The clock is real: on a busy machine a short run may end before anything has moved.
         let has_moved = |seconds| {
             let arguments = format!(
-                "--seconds {seconds} --nodes 4 --moves 0.1 --loss 1 -- --shards 4 --way {way} --snapshot 2000"
+                "--seconds {seconds} --nodes 4 --moves 0.1 --loss 1 -- --shards 4 --way {strategy} --snapshot 2000"
             );
-            let (code, told) = route(&arguments);
-            assert!(told.lines().any(|line| line == "linearizable"), "{told}");
-            code == Some(0) && !told.contains(": 0 ")
+            let (code, stdout) = route(&arguments);
+            assert!(stdout.lines().any(|line| line == "linearizable"), "{stdout}");
+            code == Some(0) && !stdout.contains(": 0 ")
         };
-        assert!([3, 10, 30].into_iter().any(has_moved), "{way}");
+        assert!([3, 10, 30].into_iter().any(has_moved), "{strategy}");
     }
 }
 
 #[test]
-fn a_sharded_store_refuses_transactions_of_one_operation_too() {
+fn sharded_store_rejects_single_op_transactions() {
     let mut node = Command::new(env!("CARGO_BIN_EXE_shardlab"));
     node.args(["node", "--shards", "4"]).stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut node = node.spawn().expect("it runs");

@@ -4,15 +4,15 @@ use std::io::Write as _;
 use std::path::Path;
 
 use shardlab_cli::fs;
-use shardlab_cli::raft_tables::{Table, check, files};
+use shardlab_cli::raft_tables::{TestFile, check, files};
 
-fn read(path: &Path) -> Table {
+fn read(path: &Path) -> TestFile {
     let text = fs::read(path).expect("it can be read");
-    Table::of(&text).unwrap_or_else(|problem| panic!("{}:{problem}", path.display()))
+    TestFile::parse(&text).unwrap_or_else(|problem| panic!("{}:{problem}", path.display()))
 }
 
 #[test]
-fn our_own_tables_hold() {
+fn golden_files_pass() {
     let files = files(&[crate::root().join("tests/golden/raft")]).expect("they are here");
     let entries: usize = files.iter().map(|path| read(path).len()).sum();
     assert!(entries >= 18, "{entries}");
@@ -22,7 +22,7 @@ fn our_own_tables_hold() {
 }
 
 #[test]
-fn the_tables_of_others_hold_where_they_are() {
+fn etcd_files_pass_if_present() {
     let folder = crate::root().join("../shared/outside/raft");
     if !folder.is_dir() {
         // Bypasses the test harness's output capture.
@@ -37,24 +37,24 @@ fn the_tables_of_others_hold_where_they_are() {
 }
 
 #[test]
-fn every_wrong_answer_is_found() {
-    let own = |name: &str| {
+fn detects_wrong_expected_output() {
+    let golden = |name: &str| {
         fs::read(&crate::root().join("tests/golden/raft").join(name)).expect("it is here")
     };
     let wrong = |text: &str, right: &str, wrong: &str| {
         assert!(text.contains(right), "{right}");
-        let table = Table::of(&text.replacen(right, wrong, 1)).expect("a table");
+        let table = TestFile::parse(&text.replacen(right, wrong, 1)).expect("a table");
         let failures = check(&table);
         assert_eq!(failures.len(), 1, "{wrong}: {failures:#?}");
         assert!(failures[0].line > 1 || text.starts_with(right));
     };
-    let majorities = own("majorities.txt");
+    let majorities = golden("majorities.txt");
     wrong(&majorities, "VotePending", "VoteWon");
     wrong(&majorities, "VoteLost", "VotePending");
     wrong(&majorities, "∞", "0");
     wrong(&majorities, "\n7\n", "\n8\n");
     wrong(&majorities, "xxx>      9    (id=1)", "xx>      9    (id=1)");
-    let members = own("members.txt");
+    let members = golden("members.txt");
     wrong(&members, "removed all voters", "voters=()");
     wrong(&members, "autoleave\n1:", "\n1:");
     wrong(&members, "learners=(1)", "learners=(2)");
@@ -62,13 +62,13 @@ fn every_wrong_answer_is_found() {
 }
 
 #[test]
-fn a_torn_table_is_told_apart() {
+fn rejects_malformed_files() {
     for text in
         ["", "# nothing\n", "committed cfg=(1\n----\n0\n", "vote", "vote cfg=(1) votes=(y)\n--"]
     {
-        assert!(Table::of(text).is_err(), "{text}");
+        assert!(TestFile::parse(text).is_err(), "{text}");
     }
-    assert!(Table::of("vote\n----\n----\nVoteWon\n").is_err(), "an answer without an end");
+    assert!(TestFile::parse("vote\n----\n----\nVoteWon\n").is_err(), "an answer without an end");
     for text in [
         "vote cfg=(1,x) votes=(y,y)\n----\nVoteWon\n",
         "vote cfg=(1) votes=(maybe)\n----\nVoteWon\n",
@@ -81,7 +81,7 @@ fn a_torn_table_is_told_apart() {
         "leave-joint\nv1\n----\n",
         "dance\n----\n",
     ] {
-        let table = Table::of(text).expect("a table");
+        let table = TestFile::parse(text).expect("a table");
         assert_eq!(check(&table).len(), 1, "{text}");
     }
 }

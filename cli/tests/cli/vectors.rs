@@ -3,28 +3,28 @@
 use std::path::Path;
 
 use shardlab_cli::fs;
-use shardlab_cli::vectors::{File, VectorError};
+use shardlab_cli::vectors::{VectorError, VectorFile};
 
-fn own() -> String {
+fn golden() -> String {
     fs::read(&crate::root().join("tests/golden/vectors/own.json")).expect("our own vectors")
 }
 
 fn check(content: &str) -> Result<(usize, Vec<String>), VectorError> {
-    let file = File::of(Path::new("some.json"), content)?;
+    let file = VectorFile::parse(Path::new("some.json"), content)?;
     let count = file.check()?;
     Ok((count.vectors, count.failures))
 }
 
 #[test]
-fn our_own_vectors_hold() {
-    let (vectors, failures) = check(&own()).expect("a file of vectors");
+fn golden_vectors_pass() {
+    let (vectors, failures) = check(&golden()).expect("a file of vectors");
     assert!(failures.is_empty(), "{failures:#?}");
     assert!(vectors >= 25, "{vectors}");
 }
 
 #[test]
-fn every_wrong_value_is_found() {
-    let own = own();
+fn detects_wrong_values() {
+    let golden = golden();
     for (right, wrong) in [
         ("629942693e10f867", "629942693e10f868"),
         ("\"-6017608668500074083\", \"raw", "\"-6017608668500074082\", \"raw"),
@@ -53,13 +53,13 @@ fn every_wrong_value_is_found() {
         ("6384BA69", "6384BA70"),
         ("0x31C3", "0x31C4"),
     ] {
-        let (_, failures) = check(&own.replacen(right, wrong, 1)).expect("a file of vectors");
+        let (_, failures) = check(&golden.replacen(right, wrong, 1)).expect("a file of vectors");
         assert_eq!(failures.len(), 1, "{wrong}: {failures:#?}");
     }
 }
 
 #[test]
-fn what_is_no_file_of_vectors_is_an_error() {
+fn rejects_malformed_files() {
     for content in [
         "",
         "[]",
@@ -84,11 +84,11 @@ fn what_is_no_file_of_vectors_is_an_error() {
     ] {
         assert!(check(content).is_err(), "{content}");
     }
-    assert!(File::read(Path::new("/there/is/no/such.json")).is_err());
+    assert!(VectorFile::read(Path::new("/there/is/no/such.json")).is_err());
 }
 
 #[test]
-fn a_ring_without_memory_and_a_huge_one_are_answered() {
+fn ketama_handles_extreme_weights() {
     let ring = |memory: &str| {
         let text = format!(
             r#"{{"vectors": [{{"servers": {{"a": {memory}, "b": {memory}}}, "points": 1}}]}}"#

@@ -59,10 +59,10 @@ pub fn log2(number: u64) -> u64 {
 #[must_use]
 pub fn exp2(power: i64) -> u64 {
     let whole = power >> 32;
-    let part = (power & 0xffff_ffff) as u64;
+    let fraction = (power & 0xffff_ffff) as u64;
     let mut mantissa: u64 = 1 << 62;
     for (at, &root) in ROOTS.iter().enumerate() {
-        if part >> (31 - at) & 1 == 1 {
+        if fraction >> (31 - at) & 1 == 1 {
             mantissa = ((u128::from(mantissa) * u128::from(root)) >> 62) as u64;
         }
     }
@@ -88,19 +88,19 @@ pub fn exponential(bits: u64) -> u64 {
 mod tests {
     use super::*;
 
-    fn close(fixed: u64, wanted: f64) {
+    fn assert_close(fixed: u64, expected: f64) {
         let got = fixed as f64 / ONE as f64;
-        assert!((got - wanted).abs() <= wanted.abs() * 1e-6 + 1e-8, "{got} is not {wanted}");
+        assert!((got - expected).abs() <= expected.abs() * 1e-6 + 1e-8, "{got} is not {expected}");
     }
 
     #[test]
     fn logarithm_and_power_agree_with_the_textbook() {
         for number in [1_u64, 2, 3, 10, 1_000, 65_537, 1 << 40, u64::MAX] {
-            close(log2(number), (number as f64).log2());
+            assert_close(log2(number), (number as f64).log2());
         }
         for tenths in -100_i64..200 {
             let power = (tenths * ONE as i64) / 10;
-            close(exp2(power), (power as f64 / ONE as f64).exp2());
+            assert_close(exp2(power), (power as f64 / ONE as f64).exp2());
         }
         assert_eq!(exp2(i64::MAX), u64::MAX);
         assert_eq!(exp2(i64::MIN), 0);
@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn exponential_waits_have_mean_one() {
         let mut rng = crate::Rng::derive(3, 3);
-        let sum: u64 = (0..20_000).map(|_| exponential(rng.bits()) >> 16).sum();
+        let sum: u64 = (0..20_000).map(|_| exponential(rng.next_u64()) >> 16).sum();
         assert!((63_000..68_000).contains(&(sum / 20_000)), "{}", sum / 20_000);
     }
 }

@@ -6,29 +6,29 @@
 
 extern crate alloc;
 
+pub mod append_buffer;
+pub mod budget;
+pub mod cow_log;
+pub mod description;
+pub mod distribution;
 pub mod fixed;
-pub mod form;
 pub mod hash;
 pub mod id;
-pub mod journal;
-pub mod layered;
+pub mod layered_map;
 pub mod machine;
+pub mod message_class;
 pub mod nodes;
 pub mod number;
-pub mod patience;
 pub mod rng;
-pub mod shelf;
 pub mod sketch;
-pub mod spread;
 pub mod text;
 pub mod time;
-pub mod told;
 pub mod wide;
 
-pub use form::Form;
+pub use budget::{BudgetRef, ExecutionBudget};
+pub use distribution::DelayDistribution;
 pub use id::NodeId;
+pub use message_class::MessageClass;
 pub use nodes::{NodeTable, Role};
-pub use patience::{Patience, Watch};
 pub use rng::Rng;
-pub use spread::Spread;
-pub use time::{Span, Time};
+pub use time::{Duration, Time};

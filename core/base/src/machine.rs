@@ -13,7 +13,7 @@
 //! recover on restart.
 
 use crate::hash::Digest;
-use crate::{NodeId, Rng, Span, Time};
+use crate::{Duration, NodeId, Rng, Time};
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::hash::Hash;
@@ -33,16 +33,16 @@ pub trait Machine: Clone + Debug + Sized {
     type Request: Clone + Debug + Digest;
     type Reply: Clone + Debug + PartialEq + Hash;
     /// A protocol-level event for the trace, such as "became leader".
-    type Note: Clone + Debug + Digest;
+    type TraceEvent: Clone + Debug + Digest;
 
     /// Starts or recovers from the durable state.
-    fn boot(config: &Self::Config, durable: &Self::Durable, turn: &mut Turn<'_, Self>) -> Self;
+    fn boot(config: &Self::Config, durable: &Self::Durable, ctx: &mut Context<'_, Self>) -> Self;
     /// Applies a completed write.
-    fn settle(durable: &mut Self::Durable, write: Self::Write);
+    fn apply_write(durable: &mut Self::Durable, write: Self::Write);
     /// Processes one input to completion.
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>);
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>);
     /// The part of a write that survives a power failure, if any.
-    fn tear(write: Self::Write, rng: &mut Rng) -> Option<Self::Write>;
+    fn tear_write(write: Self::Write, rng: &mut Rng) -> Option<Self::Write>;
     /// The disk of a node that has never run.
     fn new_disk(_config: &Self::Config) -> Self::Durable {
         Self::Durable::default()
@@ -69,7 +69,7 @@ pub trait Machine: Clone + Debug + Sized {
     /// How many bytes a write takes on the disk.
     fn write_bytes(write: &Self::Write) -> u64;
     /// Number of non-contiguous extents in a write; each pays the access latency.
-    fn write_places(_write: &Self::Write) -> u32 {
+    fn write_seeks(_write: &Self::Write) -> u32 {
         1
     }
 }
@@ -113,27 +113,27 @@ pub enum Effect<M: Machine> {
         message: M::Message,
     },
     /// Sets a timer, replacing any equal one.
-    Arm {
+    SetTimer {
         timer: M::Timer,
         /// Delay on the node's monotonic clock.
-        after: Span,
+        after: Duration,
     },
-    Disarm(M::Timer),
+    CancelTimer(M::Timer),
     /// Models read latency: `timer` fires when the read completes. The machine takes the data from
     /// its own copy of the disk.
-    Fetch {
+    ReadDisk {
         timer: M::Timer,
         bytes: u64,
     },
     /// Writes to disk and defers later effects until the write completes.
-    Save(M::Write),
+    Persist(M::Write),
     /// Defers later effects until all of the node's in-flight writes complete.
     Fence,
     Reply {
         id: RequestId,
         reply: M::Reply,
     },
-    Note(M::Note),
+    Trace(M::TraceEvent),
     /// Stops the node until it is restarted. Later effects are dropped.
     Halt,
 }
@@ -143,7 +143,7 @@ pub trait Embeds<N: Machine>:
     Machine<Message: From<N::Message>, Timer: From<N::Timer>, Write: From<N::Write>>
 {
     /// Converts a trace event of the inner machine.
-    fn lift_note(note: N::Note) -> Self::Note;
+    fn lift_trace_event(event: N::TraceEvent) -> Self::TraceEvent;
     /// Converts a reply of the inner machine.
     fn lift_reply(reply: N::Reply) -> Self::Reply;
 }
@@ -154,27 +154,27 @@ impl<M: Machine> Effect<M> {
     fn lift<O: Embeds<M>>(self) -> Effect<O> {
         match self {
             Self::Send { to, message } => Effect::Send { to, message: message.into() },
-            Self::Arm { timer, after } => Effect::Arm { timer: timer.into(), after },
-            Self::Disarm(timer) => Effect::Disarm(timer.into()),
-            Self::Fetch { timer, bytes } => Effect::Fetch { timer: timer.into(), bytes },
-            Self::Save(write) => Effect::Save(write.into()),
+            Self::SetTimer { timer, after } => Effect::SetTimer { timer: timer.into(), after },
+            Self::CancelTimer(timer) => Effect::CancelTimer(timer.into()),
+            Self::ReadDisk { timer, bytes } => Effect::ReadDisk { timer: timer.into(), bytes },
+            Self::Persist(write) => Effect::Persist(write.into()),
             Self::Fence => Effect::Fence,
             Self::Reply { id, reply } => Effect::Reply { id, reply: O::lift_reply(reply) },
-            Self::Note(note) => Effect::Note(O::lift_note(note)),
+            Self::Trace(event) => Effect::Trace(O::lift_trace_event(event)),
             Self::Halt => Effect::Halt,
         }
     }
 }
 
-enum Out<'a, M: Machine> {
+enum EffectSink<'a, M: Machine> {
     List(&'a mut Vec<Effect<M>>),
     /// Forwards to the enclosing machine.
     Outer(&'a mut dyn FnMut(Effect<M>)),
 }
 
-impl<M: Machine> Out<'_, M> {
+impl<M: Machine> EffectSink<'_, M> {
     #[inline]
-    fn take(&mut self, effect: Effect<M>) {
+    fn push(&mut self, effect: Effect<M>) {
         match self {
             Self::List(effects) => effects.push(effect),
             Self::Outer(outer) => outer(effect),
@@ -183,36 +183,36 @@ impl<M: Machine> Out<'_, M> {
 }
 
 /// A machine's environment for one step: clocks, RNG and effect sink.
-pub struct Turn<'a, M: Machine> {
+pub struct Context<'a, M: Machine> {
     pub id: NodeId,
     /// Monotonic clock; may drift but never goes back.
     pub now: Time,
     /// Wall clock; may also jump. Use for IDs and timestamps, never for durations.
     pub wall: Time,
     /// Number of writes completed since boot. Writes complete in issue order.
-    pub landed: u32,
+    pub completed_writes: u32,
     pub rng: &'a mut Rng,
-    out: Out<'a, M>,
+    sink: EffectSink<'a, M>,
 }
 
-impl<'a, M: Machine> Turn<'a, M> {
+impl<'a, M: Machine> Context<'a, M> {
     /// Collects effects in `effects`. The wall clock equals `now`.
     pub fn new(id: NodeId, now: Time, rng: &'a mut Rng, effects: &'a mut Vec<Effect<M>>) -> Self {
-        Self { id, now, wall: now, landed: 0, rng, out: Out::List(effects) }
+        Self { id, now, wall: now, completed_writes: 0, rng, sink: EffectSink::List(effects) }
     }
 
     /// Passes each effect to a callback. The machine must not read `wall` or `completed_writes`.
-    pub fn passing(
+    pub fn with_callback(
         id: NodeId,
         now: Time,
         rng: &'a mut Rng,
-        take: &'a mut dyn FnMut(Effect<M>),
+        on_effect: &'a mut dyn FnMut(Effect<M>),
     ) -> Self {
-        Self { id, now, wall: now, landed: 0, rng, out: Out::Outer(take) }
+        Self { id, now, wall: now, completed_writes: 0, rng, sink: EffectSink::Outer(on_effect) }
     }
 
     pub fn emit(&mut self, effect: Effect<M>) {
-        self.out.take(effect);
+        self.sink.push(effect);
     }
 
     #[inline]
@@ -220,22 +220,22 @@ impl<'a, M: Machine> Turn<'a, M> {
         self.emit(Effect::Send { to, message });
     }
 
-    pub fn arm(&mut self, timer: M::Timer, after: Span) {
-        self.emit(Effect::Arm { timer, after });
+    pub fn set_timer(&mut self, timer: M::Timer, after: Duration) {
+        self.emit(Effect::SetTimer { timer, after });
     }
 
-    pub fn disarm(&mut self, timer: M::Timer) {
-        self.emit(Effect::Disarm(timer));
+    pub fn cancel_timer(&mut self, timer: M::Timer) {
+        self.emit(Effect::CancelTimer(timer));
     }
 
     /// Fires `timer` after a simulated read of `bytes`.
-    pub fn fetch(&mut self, timer: M::Timer, bytes: u64) {
-        self.emit(Effect::Fetch { timer, bytes });
+    pub fn read_disk(&mut self, timer: M::Timer, bytes: u64) {
+        self.emit(Effect::ReadDisk { timer, bytes });
     }
 
     /// Writes to disk and defers later effects until the write completes.
-    pub fn save(&mut self, write: M::Write) {
-        self.emit(Effect::Save(write));
+    pub fn persist(&mut self, write: M::Write) {
+        self.emit(Effect::Persist(write));
     }
 
     /// Defers later effects until all in-flight writes, including those of earlier steps, complete.
@@ -248,8 +248,8 @@ impl<'a, M: Machine> Turn<'a, M> {
     }
 
     /// Records an event in the trace.
-    pub fn note(&mut self, note: impl Into<M::Note>) {
-        self.emit(Effect::Note(note.into()));
+    pub fn trace(&mut self, trace: impl Into<M::TraceEvent>) {
+        self.emit(Effect::Trace(trace.into()));
     }
 
     /// Stops the process.
@@ -258,7 +258,7 @@ impl<'a, M: Machine> Turn<'a, M> {
     }
 
     /// Runs an embedded machine, lifting its effects into this context.
-    pub fn within<N: Machine, T>(&mut self, run: impl FnOnce(&mut Turn<'_, N>) -> T) -> T
+    pub fn within<N: Machine, T>(&mut self, run: impl FnOnce(&mut Context<'_, N>) -> T) -> T
     where
         M: Embeds<N>,
     {
@@ -269,12 +269,20 @@ impl<'a, M: Machine> Turn<'a, M> {
     pub fn mapped<N: Machine, T>(
         &mut self,
         convert: impl Fn(Effect<N>) -> Effect<M>,
-        run: impl FnOnce(&mut Turn<'_, N>) -> T,
+        run: impl FnOnce(&mut Context<'_, N>) -> T,
     ) -> T {
-        let (id, now, wall, landed) = (self.id, self.now, self.wall, self.landed);
-        let out = &mut self.out;
-        let mut outer = |effect: Effect<N>| out.take(convert(effect));
+        let (id, now, wall, completed_writes) =
+            (self.id, self.now, self.wall, self.completed_writes);
+        let sink = &mut self.sink;
+        let mut outer = |effect: Effect<N>| sink.push(convert(effect));
         let rng = &mut *self.rng;
-        run(&mut Turn { id, now, wall, landed, rng, out: Out::Outer(&mut outer) })
+        run(&mut Context {
+            id,
+            now,
+            wall,
+            completed_writes,
+            rng,
+            sink: EffectSink::Outer(&mut outer),
+        })
     }
 }

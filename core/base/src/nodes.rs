@@ -13,16 +13,16 @@ pub enum Role {
     Controller,
     Client,
     /// Runs an offline placement analysis.
-    Survey,
+    Analyzer,
     /// Generates IDs.
-    Maker,
+    IdGenerator,
     Replica,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeEntry {
     /// Name within the cluster: `n3`.
-    pub short: Rc<str>,
+    pub short_name: Rc<str>,
     /// Global name: `n3`, or `a.n3` if there are several clusters.
     pub name: Rc<str>,
     /// Cluster index, in declaration order.
@@ -34,31 +34,31 @@ pub struct NodeEntry {
 #[derive(Clone, Debug, Default)]
 pub struct NodeTable {
     entries: Rc<Vec<NodeEntry>>,
-    parties: Rc<[Rc<str>]>,
+    clusters: Rc<[Rc<str>]>,
     /// Names for sets of nodes.
     groups: Rc<[(String, Vec<String>)]>,
     /// Racks and regions with their members. Node and group names shadow these.
-    places: Rc<[(String, Vec<String>)]>,
+    locations: Rc<[(String, Vec<String>)]>,
 }
 
 impl NodeTable {
     #[must_use]
     pub fn new<'p>(
-        parties: impl Iterator<Item = &'p str>,
+        clusters: impl Iterator<Item = &'p str>,
         groups: &[(String, Vec<String>)],
-        places: Vec<(String, Vec<String>)>,
+        locations: Vec<(String, Vec<String>)>,
     ) -> Self {
         Self {
             entries: Rc::default(),
-            parties: parties.map(Rc::from).collect(),
+            clusters: clusters.map(Rc::from).collect(),
             groups: groups.into(),
-            places: places.into(),
+            locations: locations.into(),
         }
     }
 
     #[must_use]
-    pub fn party(&self, party: usize) -> &str {
-        self.parties.get(party).map_or("", |name| name)
+    pub fn cluster_name(&self, cluster_name: usize) -> &str {
+        self.clusters.get(cluster_name).map_or("", |name| name)
     }
 
     #[must_use]
@@ -78,18 +78,21 @@ impl NodeTable {
     }
 
     #[must_use]
-    pub fn find(&self, cluster: usize, short: &str) -> Option<NodeId> {
-        let at =
-            self.entries.iter().position(|one| one.cluster == cluster && &*one.short == short)?;
+    pub fn find(&self, cluster: usize, short_name: &str) -> Option<NodeId> {
+        let at = self
+            .entries
+            .iter()
+            .position(|one| one.cluster == cluster && &*one.short_name == short_name)?;
         Some(NodeId(at as u32))
     }
 
-    pub fn add(&mut self, cluster: usize, short: &str, role: Role) -> NodeId {
-        let name = match self.parties.get(cluster) {
-            Some(party) if self.parties.len() > 1 => format!("{party}.{short}"),
-            _ => String::from(short),
+    pub fn add(&mut self, cluster: usize, short_name: &str, role: Role) -> NodeId {
+        let name = match self.clusters.get(cluster) {
+            Some(cluster_name) if self.clusters.len() > 1 => format!("{cluster_name}.{short_name}"),
+            _ => String::from(short_name),
         };
-        let entry = NodeEntry { short: short.into(), name: name.as_str().into(), cluster, role };
+        let entry =
+            NodeEntry { short_name: short_name.into(), name: name.as_str().into(), cluster, role };
         let list = Rc::make_mut(&mut self.entries);
         list.push(entry);
         NodeId((list.len() - 1) as u32)
@@ -98,18 +101,20 @@ impl NodeTable {
     /// Resolves a group, node, rack or region name, in that order. An unqualified node name matches
     /// in every cluster.
     #[must_use]
-    pub fn meant(&self, name: &str) -> Vec<NodeId> {
+    pub fn resolve(&self, name: &str) -> Vec<NodeId> {
         if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {
             // Groups do not nest.
-            return members.iter().flat_map(|member| self.named(member)).collect();
+            return members.iter().flat_map(|member| self.find_by_name(member)).collect();
         }
-        let named = self.named(name);
+        let named = self.find_by_name(name);
         if !named.is_empty() {
             return named;
         }
-        let there = self.places.iter().filter(|(place, _)| place == name);
+        let matching = self.locations.iter().filter(|(location, _)| location == name);
         let mut nodes: Vec<NodeId> = Vec::new();
-        for node in there.flat_map(|(_, members)| members).flat_map(|member| self.named(member)) {
+        for node in
+            matching.flat_map(|(_, members)| members).flat_map(|member| self.find_by_name(member))
+        {
             if !nodes.contains(&node) {
                 nodes.push(node);
             }
@@ -119,27 +124,30 @@ impl NodeTable {
 
     /// Whether `resolve(name)` contains `node`.
     #[must_use]
-    pub fn means(&self, name: &str, node: NodeId) -> bool {
+    pub fn resolves_to(&self, name: &str, node: NodeId) -> bool {
         let Some(entry) = self.get(node) else { return false };
-        let is = |one: &NodeEntry, name: &str| &*one.name == name || &*one.short == name;
+        let has_name = |one: &NodeEntry, name: &str| &*one.name == name || &*one.short_name == name;
         if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {
-            return members.iter().any(|member| is(entry, member));
+            return members.iter().any(|member| has_name(entry, member));
         }
-        let mut there = self.places.iter().filter(|(place, _)| place == name);
-        is(entry, name)
-            || there.any(|(_, members)| members.iter().any(|member| is(entry, member)))
-                && !self.entries.iter().any(|other| is(other, name))
+        let mut matching = self.locations.iter().filter(|(location, _)| location == name);
+        has_name(entry, name)
+            || matching.any(|(_, members)| members.iter().any(|member| has_name(entry, member)))
+                && !self.entries.iter().any(|other| has_name(other, name))
     }
 
     /// Nodes that store data; the default targets of CPU cost settings.
-    pub fn workers(&self) -> impl Iterator<Item = NodeId> {
-        let keeps = |entry: &NodeEntry| matches!(entry.role, Role::Storage | Role::Replica);
-        (0..).zip(self.entries.iter()).filter(move |(_, one)| keeps(one)).map(|(n, _)| NodeId(n))
+    pub fn data_nodes(&self) -> impl Iterator<Item = NodeId> {
+        let stores_data = |entry: &NodeEntry| matches!(entry.role, Role::Storage | Role::Replica);
+        (0..)
+            .zip(self.entries.iter())
+            .filter(move |(_, one)| stores_data(one))
+            .map(|(n, _)| NodeId(n))
     }
 
-    fn named(&self, name: &str) -> Vec<NodeId> {
-        let fits = |entry: &NodeEntry| &*entry.name == name || &*entry.short == name;
+    fn find_by_name(&self, name: &str) -> Vec<NodeId> {
+        let has_name = |entry: &NodeEntry| &*entry.name == name || &*entry.short_name == name;
         let all = (0..).zip(self.entries.iter());
-        all.filter(|(_, entry)| fits(entry)).map(|(n, _)| NodeId(n)).collect()
+        all.filter(|(_, entry)| has_name(entry)).map(|(n, _)| NodeId(n)).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! Deterministic random numbers.
 
 use super::hash::mix;
-use super::wide::product;
+use super::wide::mul_wide;
 
 /// SplitMix64 (Steele, Lea and Flood, 2014).
 ///
@@ -11,18 +11,18 @@ pub struct Rng(u64);
 
 impl Rng {
     #[must_use]
-    pub fn derive(seed: u64, name: u64) -> Self {
-        Self(mix(mix(seed ^ 0x5bd1_e995_9d1b_32a7) ^ name.wrapping_mul(0x9e37_79b9_7f4a_7c15)))
+    pub fn derive(seed: u64, stream: u64) -> Self {
+        Self(mix(mix(seed ^ 0x5bd1_e995_9d1b_32a7) ^ stream.wrapping_mul(0x9e37_79b9_7f4a_7c15)))
     }
 
-    pub fn bits(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         mix(self.0)
     }
 
     /// Uniform in `0..end`; 0 if the range is empty.
     pub fn below(&mut self, end: u64) -> u64 {
-        product(self.bits(), end).0
+        mul_wide(self.next_u64(), end).0
     }
 
     /// Uniform in `low..=high`.
@@ -30,13 +30,13 @@ impl Rng {
         let (low, high) = (low.min(high), low.max(high));
         match (high - low).checked_add(1) {
             Some(count) => low + self.below(count),
-            None => self.bits(),
+            None => self.next_u64(),
         }
     }
 
     /// True with probability `per_million / 1_000_000`.
     #[inline(always)]
-    pub fn chance(&mut self, per_million: u32) -> bool {
+    pub fn bernoulli(&mut self, per_million: u32) -> bool {
         per_million > 0 && self.below(1_000_000) < u64::from(per_million)
     }
 
@@ -44,7 +44,7 @@ impl Rng {
     pub fn normal(&mut self) -> i64 {
         let mut sum = 0;
         for _ in 0..3 {
-            let bits = self.bits();
+            let bits = self.next_u64();
             sum += (bits & 0xffff) + (bits >> 16 & 0xffff) + (bits >> 32 & 0xffff) + (bits >> 48);
         }
         sum as i64 - 6 * 65_536
@@ -56,19 +56,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn streams_with_other_names_have_nothing_in_common() {
+    fn streams_are_independent() {
         let mut one = Rng::derive(7, 1);
         let mut two = Rng::derive(7, 2);
-        let same = (0..1_000).filter(|_| one.bits() == two.bits()).count();
+        let same = (0..1_000).filter(|_| one.next_u64() == two.next_u64()).count();
         assert_eq!(same, 0);
     }
 
     #[test]
     fn numbers_stay_in_their_range_and_reach_both_ends() {
         let mut rng = Rng::derive(1, 1);
-        let drawn: alloc::vec::Vec<u64> = (0..1_000).map(|_| rng.between(3, 6)).collect();
-        assert!(drawn.iter().all(|&n| (3..=6).contains(&n)));
-        assert!(drawn.contains(&3) && drawn.contains(&6));
+        let samples: alloc::vec::Vec<u64> = (0..1_000).map(|_| rng.between(3, 6)).collect();
+        assert!(samples.iter().all(|&n| (3..=6).contains(&n)));
+        assert!(samples.contains(&3) && samples.contains(&6));
         assert_eq!(rng.below(0), 0);
         assert_eq!(rng.between(9, 9), 9);
     }
@@ -76,9 +76,9 @@ mod tests {
     #[test]
     fn the_normal_variate_has_mean_zero_and_deviation_one() {
         let mut rng = Rng::derive(5, 5);
-        let drawn: alloc::vec::Vec<i64> = (0..20_000).map(|_| rng.normal()).collect();
-        let mean = drawn.iter().sum::<i64>() / 20_000;
-        let variance = drawn.iter().map(|n| n * n).sum::<i64>() / 20_000;
+        let samples: alloc::vec::Vec<i64> = (0..20_000).map(|_| rng.normal()).collect();
+        let mean = samples.iter().sum::<i64>() / 20_000;
+        let variance = samples.iter().map(|n| n * n).sum::<i64>() / 20_000;
         assert!(mean.abs() < 1_500, "{mean}");
         assert!((4_080_000_000..4_510_000_000).contains(&variance), "{variance}");
     }

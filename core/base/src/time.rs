@@ -14,7 +14,7 @@ pub struct Time(pub u64);
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub struct Span(pub u64);
+pub struct Duration(pub u64);
 
 impl Time {
     /// The earlier of two moments, either of which may be missing.
@@ -33,12 +33,12 @@ impl Time {
 
     /// Time elapsed since `earlier`, saturating at zero.
     #[must_use]
-    pub fn since(self, earlier: Self) -> Span {
-        Span(self.0.saturating_sub(earlier.0))
+    pub fn since(self, earlier: Self) -> Duration {
+        Duration(self.0.saturating_sub(earlier.0))
     }
 }
 
-impl Span {
+impl Duration {
     pub const ZERO: Self = Self(0);
 
     #[must_use]
@@ -59,47 +59,47 @@ impl Span {
     /// Time to transfer `bytes` at `rate` bytes per second; a rate of 0 is unlimited.
     #[must_use]
     #[inline(always)]
-    pub fn moving(bytes: u64, rate: u64) -> Self {
+    pub fn for_transfer(bytes: u64, rate: u64) -> Self {
         if rate == 0 {
             return Self::ZERO;
         }
         // Avoid the slow 128-bit division in the common case.
         Self(match u32::try_from(bytes) {
-            Ok(few) => u64::from(few) * 1_000_000 / rate,
+            Ok(small) => u64::from(small) * 1_000_000 / rate,
             Err(_) => (u128::from(bytes) * 1_000_000 / u128::from(rate)).min(1 << 60) as u64,
         })
     }
 
     #[must_use]
-    pub fn scaled(self, hundredths: u32) -> Self {
-        match hundredths {
+    pub fn scaled(self, percent: u32) -> Self {
+        match percent {
             100 => self,
-            _ => Self((u128::from(self.0) * u128::from(hundredths) / 100).min(1 << 60) as u64),
+            _ => Self((u128::from(self.0) * u128::from(percent) / 100).min(1 << 60) as u64),
         }
     }
 }
 
-impl Add<Span> for Time {
+impl Add<Duration> for Time {
     type Output = Self;
-    fn add(self, span: Span) -> Self {
-        Self(self.0.saturating_add(span.0))
+    fn add(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(duration.0))
     }
 }
 
-impl AddAssign<Span> for Time {
-    fn add_assign(&mut self, span: Span) {
-        *self = *self + span;
+impl AddAssign<Duration> for Time {
+    fn add_assign(&mut self, duration: Duration) {
+        *self = *self + duration;
     }
 }
 
-impl Sub<Span> for Time {
+impl Sub<Duration> for Time {
     type Output = Self;
-    fn sub(self, span: Span) -> Self {
-        Self(self.0.saturating_sub(span.0))
+    fn sub(self, duration: Duration) -> Self {
+        Self(self.0.saturating_sub(duration.0))
     }
 }
 
-impl Add for Span {
+impl Add for Duration {
     type Output = Self;
     fn add(self, other: Self) -> Self {
         Self(self.0.saturating_add(other.0))
@@ -134,7 +134,7 @@ impl fmt::Display for Time {
     }
 }
 
-impl fmt::Display for Span {
+impl fmt::Display for Duration {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write_micros(self.0, out)
     }
@@ -146,7 +146,7 @@ mod tests {
     use alloc::string::ToString;
 
     #[test]
-    fn a_time_reads_in_its_best_unit_and_loses_no_digit() {
+    fn display_is_lossless() {
         for (micros, text) in [
             (0, "0s"),
             (7, "7us"),

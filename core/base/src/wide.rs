@@ -3,12 +3,12 @@
 /// The high and the low half of a product.
 #[must_use]
 #[inline(always)]
-pub fn product(one: u64, two: u64) -> (u64, u64) {
+pub fn mul_wide(a: u64, b: u64) -> (u64, u64) {
     #[cfg(target_arch = "wasm32")]
-    return by_halves(one, two);
+    return mul_wide_portable(a, b);
     #[cfg(not(target_arch = "wasm32"))]
     {
-        let product = u128::from(one) * u128::from(two);
+        let product = u128::from(a) * u128::from(b);
         ((product >> 64) as u64, product as u64)
     }
 }
@@ -17,29 +17,29 @@ pub fn product(one: u64, two: u64) -> (u64, u64) {
 /// would restore that call, so the carry is derived from the low half instead.
 #[cfg(any(test, target_arch = "wasm32"))]
 #[inline(always)]
-fn by_halves(one: u64, two: u64) -> (u64, u64) {
+fn mul_wide_portable(a: u64, b: u64) -> (u64, u64) {
     const LOW: u64 = u32::MAX as u64;
-    let (one_high, one_low) = (one >> 32, one & LOW);
-    let (two_high, two_low) = (two >> 32, two & LOW);
-    let (left, right, low) = (one_high * two_low, one_low * two_high, one.wrapping_mul(two));
+    let (a_high, a_low) = (a >> 32, a & LOW);
+    let (b_high, b_low) = (b >> 32, b & LOW);
+    let (left, right, low) = (a_high * b_low, a_low * b_high, a.wrapping_mul(b));
     let carry = ((left & LOW) + (right & LOW) + LOW - (low >> 32)) >> 32;
-    (one_high * two_high + (left >> 32) + (right >> 32) + carry, low)
+    (a_high * b_high + (left >> 32) + (right >> 32) + carry, low)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{by_halves, product};
+    use super::{mul_wide, mul_wide_portable};
     use crate::hash::mix;
 
     #[test]
-    fn both_ways_give_the_same() {
-        let some = [0, 1, u64::MAX, u64::MAX - 1, 1 << 32, (1 << 32) - 1, 1 << 63];
-        let drawn = (0..2_000).map(mix);
-        for one in some.into_iter().chain(drawn) {
-            for two in some.into_iter().chain([mix(one), one]) {
-                let whole = u128::from(one) * u128::from(two);
-                assert_eq!(by_halves(one, two), ((whole >> 64) as u64, whole as u64));
-                assert_eq!(product(one, two), by_halves(one, two));
+    fn portable_matches_native() {
+        let edge_cases = [0, 1, u64::MAX, u64::MAX - 1, 1 << 32, (1 << 32) - 1, 1 << 63];
+        let random = (0..2_000).map(mix);
+        for a in edge_cases.into_iter().chain(random) {
+            for b in edge_cases.into_iter().chain([mix(a), a]) {
+                let expected = u128::from(a) * u128::from(b);
+                assert_eq!(mul_wide_portable(a, b), ((expected >> 64) as u64, expected as u64));
+                assert_eq!(mul_wide(a, b), mul_wide_portable(a, b));
             }
         }
     }

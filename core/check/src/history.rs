@@ -1,6 +1,6 @@
 //! Histories of client calls and returns: the input of the linearizability checker.
 
-use super::symbol::{Symbol, Symbols};
+use super::symbol::{Symbol, SymbolTable};
 use alloc::vec::Vec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,9 +37,9 @@ pub enum Output {
     /// The version and value read.
     FoundAt(u32, Symbol),
     /// The comparison failed and nothing was written.
-    Differs,
+    Mismatch,
     /// Definitely had no effect.
-    Never,
+    Failed,
 }
 
 /// Return time of an operation that never returned.
@@ -55,13 +55,13 @@ pub struct Operation {
     /// A successful batch is `Done`; its accesses hold the individual outputs.
     pub output: Output,
     /// Logical time: position among all calls and returns.
-    pub call: u32,
+    pub call_time: u32,
     /// Logical time of the return, or `OPEN`.
-    pub back: u32,
+    pub return_time: u32,
     /// Trace event or input line of the call.
-    pub called: u32,
+    pub call_ref: u32,
     /// Trace event or input line of the return; `call_ref` if there is none.
-    pub returned: u32,
+    pub return_ref: u32,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -73,34 +73,34 @@ pub struct History {
     /// Client names.
     pub clients: Vec<Symbol>,
     /// Interned keys, values and client names.
-    pub words: Symbols,
+    pub symbols: SymbolTable,
     /// Applies to every key.
-    pub start: Symbol,
+    pub initial_value: Symbol,
 }
 
 impl History {
     /// Iterates over an operation's accesses. In a batch, comparisons see the state before the
     /// batch, while reads see the batch's earlier writes.
-    pub fn each(&self, operation: &Operation) -> impl Iterator<Item = Access> + '_ {
+    pub fn accesses_of(&self, operation: &Operation) -> impl Iterator<Item = Access> + '_ {
         let Operation { key, input, output, .. } = *operation;
         let (first, count) = match input {
             Input::Batch(first, count) => (first as usize, count as usize),
             _ => (0, 0),
         };
         let batch = self.accesses.get(first..first + count).unwrap_or_default();
-        let alone = !matches!(input, Input::Batch(..));
-        let known = !matches!(output, Output::Unknown | Output::Never);
-        let of_batch = batch.iter().map(move |access| match known {
+        let is_single = !matches!(input, Input::Batch(..));
+        let known = !matches!(output, Output::Unknown | Output::Failed);
+        let batch_accesses = batch.iter().map(move |access| match known {
             true => *access,
             false => Access { output, ..*access },
         });
-        alone.then_some(Access { key, input, output }).into_iter().chain(of_batch)
+        is_single.then_some(Access { key, input, output }).into_iter().chain(batch_accesses)
     }
 
     /// Whether the operation may modify a key.
     #[must_use]
     pub fn writes(&self, operation: &Operation) -> bool {
-        self.each(operation).any(|access| access.input != Input::Get)
+        self.accesses_of(operation).any(|access| access.input != Input::Get)
     }
 }
 
@@ -113,6 +113,6 @@ impl Operation {
     /// Whether the outcome is indeterminate.
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.back == OPEN
+        self.return_time == OPEN
     }
 }

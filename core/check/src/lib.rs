@@ -7,18 +7,18 @@
 
 extern crate alloc;
 
+pub mod display;
 pub mod history;
 pub mod isolation;
 pub mod linear;
 pub mod model;
+pub mod monitor;
 pub mod reader;
 pub mod record;
 pub mod symbol;
-pub mod tell;
-pub mod watch;
 
 pub use history::{Access, History, Input, OPEN, Operation, Output};
-pub use linear::{Budget, Judgement, Object, Verdict, Violation};
-pub use record::{Misfit, Record};
-pub use symbol::{ABSENT, Symbol, Symbols};
-pub use watch::{Decision, Mood, Watch};
+pub use linear::{Budget, LinearizabilityChecker, ModelKind, Verdict, Violation};
+pub use monitor::{Decision, PropertyMonitor, TemporalOperator};
+pub use record::{HistoryError, HistoryRecorder};
+pub use symbol::{ABSENT, Symbol, SymbolTable};

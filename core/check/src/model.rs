@@ -1,7 +1,7 @@
 //! Sequential specifications, used to replay and validate linearizations.
 
 use super::history::{History, Input, Operation, Output};
-use super::symbol::{Symbol, Symbols};
+use super::symbol::{Symbol, SymbolTable};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 
@@ -18,10 +18,10 @@ pub trait Model {
         state: &Self::State,
         input: Input,
         output: Output,
-        words: &Symbols,
+        symbols: &SymbolTable,
     ) -> Option<Self::State>;
 
-    fn takes(&self, input: Input) -> bool;
+    fn supports_input(&self, input: Input) -> bool;
 }
 
 /// A register: get and put.
@@ -32,17 +32,17 @@ pub struct Register;
 pub struct CasRegister;
 /// A key of a store: get, put, append, delete, compare and set.
 #[derive(Clone, Copy, Debug)]
-pub struct Entry;
+pub struct KvEntry;
 /// A key whose version counts its writes: versioned get and conditional put.
 #[derive(Clone, Copy, Debug)]
 pub struct VersionedEntry;
 
 /// Returns `None` for `ABSENT`.
-fn value(words: &Symbols, word: Symbol) -> Option<String> {
-    (word != super::symbol::ABSENT).then(|| String::from(words.text(word)))
+fn value(symbols: &SymbolTable, symbol: Symbol) -> Option<String> {
+    (symbol != super::symbol::ABSENT).then(|| String::from(symbols.text(symbol)))
 }
 
-impl Model for Entry {
+impl Model for KvEntry {
     type State = Option<String>;
 
     fn start(&self, start: Option<&str>) -> Self::State {
@@ -54,33 +54,33 @@ impl Model for Entry {
         state: &Self::State,
         input: Input,
         output: Output,
-        words: &Symbols,
+        symbols: &SymbolTable,
     ) -> Option<Self::State> {
-        let holds = |word: Symbol| state.as_deref() == value(words, word).as_deref();
+        let holds = |symbol: Symbol| state.as_deref() == value(symbols, symbol).as_deref();
         match (input, output) {
-            (_, Output::Never) => Some(state.clone()),
+            (_, Output::Failed) => Some(state.clone()),
             (Input::Get, Output::Found(found)) => holds(found).then(|| state.clone()),
             (Input::Get, Output::Unknown) => Some(state.clone()),
-            (Input::Put(put), Output::Done | Output::Unknown) => Some(value(words, put)),
+            (Input::Put(put), Output::Done | Output::Unknown) => Some(value(symbols, put)),
             (Input::Delete, Output::Done | Output::Unknown) => Some(None),
-            (Input::Append(more), Output::Done | Output::Unknown) => {
+            (Input::Append(suffix), Output::Done | Output::Unknown) => {
                 let mut text = state.clone().unwrap_or_default();
-                text.push_str(words.text(more));
+                text.push_str(symbols.text(suffix));
                 Some(Some(text))
             }
-            (Input::Cas(from, to), Output::Done) => holds(from).then(|| value(words, to)),
-            (Input::Cas(from, _), Output::Differs) => (!holds(from)).then(|| state.clone()),
+            (Input::Cas(from, to), Output::Done) => holds(from).then(|| value(symbols, to)),
+            (Input::Cas(from, _), Output::Mismatch) => (!holds(from)).then(|| state.clone()),
             (Input::Cas(from, _), Output::Found(found)) => {
                 (found != from && holds(found)).then(|| state.clone())
             }
             (Input::Cas(from, to), Output::Unknown) => {
-                Some(if holds(from) { value(words, to) } else { state.clone() })
+                Some(if holds(from) { value(symbols, to) } else { state.clone() })
             }
             _ => None,
         }
     }
 
-    fn takes(&self, input: Input) -> bool {
+    fn supports_input(&self, input: Input) -> bool {
         !matches!(input, Input::PutAt(..) | Input::Transaction(_) | Input::Batch(..))
     }
 }
@@ -89,7 +89,7 @@ impl Model for CasRegister {
     type State = Option<String>;
 
     fn start(&self, start: Option<&str>) -> Self::State {
-        Entry.start(start)
+        KvEntry.start(start)
     }
 
     fn step(
@@ -97,12 +97,12 @@ impl Model for CasRegister {
         state: &Self::State,
         input: Input,
         output: Output,
-        words: &Symbols,
+        symbols: &SymbolTable,
     ) -> Option<Self::State> {
-        Entry.step(state, input, output, words).filter(|_| self.takes(input))
+        KvEntry.step(state, input, output, symbols).filter(|_| self.supports_input(input))
     }
 
-    fn takes(&self, input: Input) -> bool {
+    fn supports_input(&self, input: Input) -> bool {
         matches!(input, Input::Get | Input::Put(_) | Input::Cas(..))
     }
 }
@@ -111,7 +111,7 @@ impl Model for Register {
     type State = Option<String>;
 
     fn start(&self, start: Option<&str>) -> Self::State {
-        Entry.start(start)
+        KvEntry.start(start)
     }
 
     fn step(
@@ -119,12 +119,12 @@ impl Model for Register {
         state: &Self::State,
         input: Input,
         output: Output,
-        words: &Symbols,
+        symbols: &SymbolTable,
     ) -> Option<Self::State> {
-        Entry.step(state, input, output, words).filter(|_| self.takes(input))
+        KvEntry.step(state, input, output, symbols).filter(|_| self.supports_input(input))
     }
 
-    fn takes(&self, input: Input) -> bool {
+    fn supports_input(&self, input: Input) -> bool {
         matches!(input, Input::Get | Input::Put(_))
     }
 }
@@ -141,58 +141,60 @@ impl Model for VersionedEntry {
         state: &Self::State,
         input: Input,
         output: Output,
-        words: &Symbols,
+        symbols: &SymbolTable,
     ) -> Option<Self::State> {
-        let (version, held) = state;
+        let (version, current) = state;
         match (input, output) {
-            (_, Output::Never) | (Input::Get, Output::Unknown) => Some(state.clone()),
+            (_, Output::Failed) | (Input::Get, Output::Unknown) => Some(state.clone()),
             (Input::Get, Output::FoundAt(at, found)) => {
-                (at == *version && *held == value(words, found)).then(|| state.clone())
+                (at == *version && *current == value(symbols, found)).then(|| state.clone())
             }
             (Input::PutAt(at, put), Output::Done) => {
-                (at == *version).then(|| (version + 1, value(words, put)))
+                (at == *version).then(|| (version + 1, value(symbols, put)))
             }
-            (Input::PutAt(at, _), Output::Differs) => (at != *version).then(|| state.clone()),
-            (Input::PutAt(at, put), Output::Unknown) => {
-                Some(if at == *version { (version + 1, value(words, put)) } else { state.clone() })
-            }
+            (Input::PutAt(at, _), Output::Mismatch) => (at != *version).then(|| state.clone()),
+            (Input::PutAt(at, put), Output::Unknown) => Some(if at == *version {
+                (version + 1, value(symbols, put))
+            } else {
+                state.clone()
+            }),
             _ => None,
         }
     }
 
-    fn takes(&self, input: Input) -> bool {
+    fn supports_input(&self, input: Input) -> bool {
         matches!(input, Input::Get | Input::PutAt(..))
     }
 }
 
 /// Keys without an entry are in the initial state.
-pub type Held<S> = BTreeMap<Symbol, S>;
+pub type KeyStates<S> = BTreeMap<Symbol, S>;
 
 /// Applies an operation. Returns `None` if its output is illegal.
-pub fn after<M: Model>(
+pub fn apply<M: Model>(
     model: &M,
     history: &History,
-    held: &Held<M::State>,
+    current: &KeyStates<M::State>,
     operation: &Operation,
-) -> Option<Held<M::State>> {
-    let start = value(&history.words, history.start);
-    let found = |held: &Held<M::State>, key: Symbol| {
-        held.get(&key).cloned().unwrap_or_else(|| model.start(start.as_deref()))
+) -> Option<KeyStates<M::State>> {
+    let start = value(&history.symbols, history.initial_value);
+    let found = |current: &KeyStates<M::State>, key: Symbol| {
+        current.get(&key).cloned().unwrap_or_else(|| model.start(start.as_deref()))
     };
-    let mut next = held.clone();
+    let mut next = current.clone();
     let is_open = operation.is_batch() && operation.output == Output::Unknown;
-    for access in history.each(operation) {
+    for access in history.accesses_of(operation) {
         let compares = matches!(access.input, Input::Cas(..) | Input::PutAt(..));
         let output = if compares && is_open { Output::Done } else { access.output };
-        let from = found(if compares { held } else { &next }, access.key);
-        match model.step(&from, access.input, output, &history.words) {
+        let from = found(if compares { current } else { &next }, access.key);
+        match model.step(&from, access.input, output, &history.symbols) {
             // A failed comparison preserves the batch's earlier writes.
-            Some(_) if compares && matches!(output, Output::Differs | Output::Found(_)) => {}
+            Some(_) if compares && matches!(output, Output::Mismatch | Output::Found(_)) => {}
             Some(state) => {
                 next.insert(access.key, state);
             }
             // An indeterminate batch whose comparison fails has no effect.
-            None if is_open => return Some(held.clone()),
+            None if is_open => return Some(current.clone()),
             None => return None,
         }
     }
@@ -200,15 +202,15 @@ pub fn after<M: Model>(
 }
 
 /// Applies operations in `order`. The error is the position of the first illegal one.
-pub fn play<M: Model>(
+pub fn replay<M: Model>(
     model: &M,
     history: &History,
     order: &[u32],
-) -> Result<Held<M::State>, usize> {
-    let mut held = Held::new();
+) -> Result<KeyStates<M::State>, usize> {
+    let mut current = KeyStates::new();
     for (at, operation) in order.iter().enumerate() {
         let operation = &history.operations[*operation as usize];
-        held = after(model, history, &held, operation).ok_or(at)?;
+        current = apply(model, history, &current, operation).ok_or(at)?;
     }
-    Ok(held)
+    Ok(current)
 }

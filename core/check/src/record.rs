@@ -1,47 +1,47 @@
 //! Builds a well-formed history from calls and returns.
 
 use super::history::{Access, History, Input, OPEN, Operation, Output};
-use super::symbol::{Symbol, Symbols};
+use super::symbol::{Symbol, SymbolTable};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Misfit {
+pub enum HistoryError {
     /// The client already has an open call, with this `call_ref`.
-    Busy(String, u32),
+    CallPending(String, u32),
     /// A return without a matching call.
-    Idle(String),
+    NoPendingCall(String),
     /// The output is not valid for the named operation.
-    Other(String, &'static str),
-    TooMany,
+    OutputMismatch(String, &'static str),
+    TooManyOperations,
 }
 
-pub const OPERATIONS_MAX: usize = 2_000_000;
+pub const MAX_OPERATIONS: usize = 2_000_000;
 
 #[derive(Clone, Debug, Default)]
-pub struct Record {
+pub struct HistoryRecorder {
     history: History,
-    names: Symbols,
+    names: SymbolTable,
     /// Per client: the open operation's index plus one, or 0.
     open: Vec<u32>,
-    moment: u32,
+    time: u32,
 }
 
-impl Record {
+impl HistoryRecorder {
     /// `start` is every key's initial value.
     #[must_use]
     pub fn new(start: Option<&str>) -> Self {
-        let mut record = Self::default();
+        let mut recorder = Self::default();
         if let Some(text) = start {
-            record.history.start = record.history.words.take(text);
+            recorder.history.initial_value = recorder.history.symbols.intern(text);
         }
-        record
+        recorder
     }
 
-    pub fn word(&mut self, text: &str) -> Symbol {
-        self.history.words.take(text)
+    pub fn intern(&mut self, text: &str) -> Symbol {
+        self.history.symbols.intern(text)
     }
 
     /// Records a call and returns the operation's index.
@@ -50,154 +50,171 @@ impl Record {
         client: &str,
         key: Symbol,
         input: Input,
-        called: u32,
-    ) -> Result<u32, Misfit> {
-        let client = self.client(client);
-        if let Some(open) = self.open_of(client) {
-            let since = self.history.operations[open as usize].called;
-            return Err(Misfit::Busy(self.name(client), since));
+        call_ref: u32,
+    ) -> Result<u32, HistoryError> {
+        let client = self.client_index(client);
+        if let Some(open) = self.open_operation(client) {
+            let since = self.history.operations[open as usize].call_ref;
+            return Err(HistoryError::CallPending(self.client_name(client), since));
         }
         let operation = self.history.operations.len() as u32;
-        if operation as usize >= OPERATIONS_MAX {
-            return Err(Misfit::TooMany);
+        if operation as usize >= MAX_OPERATIONS {
+            return Err(HistoryError::TooManyOperations);
         }
         self.history.operations.push(Operation {
             client,
             key,
             input,
             output: Output::Unknown,
-            call: self.moment,
-            back: OPEN,
-            called,
-            returned: called,
+            call_time: self.time,
+            return_time: OPEN,
+            call_ref,
+            return_ref: call_ref,
         });
-        self.moment += 1;
+        self.time += 1;
         self.open[client as usize] = operation + 1;
         Ok(operation)
     }
 
     /// Records the call of an atomic batch.
-    pub fn batch(
+    pub fn call_batch(
         &mut self,
         client: &str,
-        asked: &[(Symbol, Input)],
-        called: u32,
-    ) -> Result<u32, Misfit> {
+        inputs: &[(Symbol, Input)],
+        call_ref: u32,
+    ) -> Result<u32, HistoryError> {
         let first = self.history.accesses.len() as u32;
-        let key = asked.first().map_or_else(Symbol::default, |(key, _)| *key);
-        let input = Input::Batch(first, asked.len() as u32);
-        let operation = self.call(client, key, input, called)?;
+        let key = inputs.first().map_or_else(Symbol::default, |(key, _)| *key);
+        let input = Input::Batch(first, inputs.len() as u32);
+        let operation = self.call(client, key, input, call_ref)?;
         let access = |(key, input): &(Symbol, Input)| Access {
             key: *key,
             input: *input,
             output: Output::Unknown,
         };
-        self.history.accesses.extend(asked.iter().map(access));
+        self.history.accesses.extend(inputs.iter().map(access));
         Ok(operation)
     }
 
-    pub fn asked_of_batch(&mut self, client: &str) -> Result<&[Access], Misfit> {
-        let (_, input) = self.asked(client)?;
+    pub fn pending_batch(&mut self, client: &str) -> Result<&[Access], HistoryError> {
+        let (_, input) = self.pending_call(client)?;
         let Input::Batch(first, count) = input else {
-            return Err(Misfit::Other(String::from(client), input.word()));
+            return Err(HistoryError::OutputMismatch(String::from(client), input.name()));
         };
         let (first, count) = (first as usize, count as usize);
         Ok(self.history.accesses.get(first..first + count).unwrap_or_default())
     }
 
     /// Records a batch's return, with one output per access.
-    pub fn back_of_batch(
+    pub fn complete_batch(
         &mut self,
         client: &str,
         outputs: &[Output],
-        returned: u32,
-    ) -> Result<u32, Misfit> {
-        let accesses = self.asked_of_batch(client)?;
-        let fits = accesses.len() == outputs.len()
-            && accesses.iter().zip(outputs).all(|(access, output)| fits(access.input, *output));
-        let (_, input) = self.asked(client)?;
+        return_ref: u32,
+    ) -> Result<u32, HistoryError> {
+        let accesses = self.pending_batch(client)?;
+        let valid = accesses.len() == outputs.len()
+            && accesses
+                .iter()
+                .zip(outputs)
+                .all(|(access, output)| is_valid_output(access.input, *output));
+        let (_, input) = self.pending_call(client)?;
         let Input::Batch(first, _) = input else {
-            return self.back(client, Output::Done, returned);
+            return self.complete(client, Output::Done, return_ref);
         };
-        if !fits {
-            return Err(Misfit::Other(String::from(client), input.word()));
+        if !valid {
+            return Err(HistoryError::OutputMismatch(String::from(client), input.name()));
         }
         for (access, output) in self.history.accesses[first as usize..].iter_mut().zip(outputs) {
             access.output = *output;
         }
-        self.back(client, Output::Done, returned)
+        self.complete(client, Output::Done, return_ref)
     }
 
-    pub fn asked(&mut self, client: &str) -> Result<(Symbol, Input), Misfit> {
-        let client = self.client(client);
-        let open = self.open_of(client).ok_or_else(|| Misfit::Idle(self.name(client)))?;
+    pub fn pending_call(&mut self, client: &str) -> Result<(Symbol, Input), HistoryError> {
+        let client = self.client_index(client);
+        let open = self
+            .open_operation(client)
+            .ok_or_else(|| HistoryError::NoPendingCall(self.client_name(client)))?;
         let operation = &self.history.operations[open as usize];
         Ok((operation.key, operation.input))
     }
 
     /// Records a return. `Output::Unknown` frees the client but leaves the operation open.
-    pub fn back(&mut self, client: &str, output: Output, returned: u32) -> Result<u32, Misfit> {
-        let client = self.client(client);
-        let open = self.open_of(client).ok_or_else(|| Misfit::Idle(self.name(client)))?;
+    pub fn complete(
+        &mut self,
+        client: &str,
+        output: Output,
+        return_ref: u32,
+    ) -> Result<u32, HistoryError> {
+        let client = self.client_index(client);
+        let open = self
+            .open_operation(client)
+            .ok_or_else(|| HistoryError::NoPendingCall(self.client_name(client)))?;
         self.open[client as usize] = 0;
-        self.end(open, output, returned)?;
+        self.set_output(open, output, return_ref)?;
         Ok(open)
     }
 
-    fn end(&mut self, operation: u32, output: Output, returned: u32) -> Result<(), Misfit> {
-        let moment = self.moment;
+    fn set_output(
+        &mut self,
+        operation: u32,
+        output: Output,
+        return_ref: u32,
+    ) -> Result<(), HistoryError> {
+        let time = self.time;
         let operation = &mut self.history.operations[operation as usize];
-        if !fits(operation.input, output) {
+        if !is_valid_output(operation.input, output) {
             let client = operation.client;
-            let word = operation.input.word();
-            return Err(Misfit::Other(self.name(client), word));
+            let input_name = operation.input.name();
+            return Err(HistoryError::OutputMismatch(self.client_name(client), input_name));
         }
         operation.output = output;
-        operation.returned = returned;
+        operation.return_ref = return_ref;
         if output != Output::Unknown {
-            operation.back = moment;
-            self.moment += 1;
+            operation.return_time = time;
+            self.time += 1;
         }
         Ok(())
     }
 
     /// Pending calls remain open.
     #[must_use]
-    pub fn history(self) -> History {
+    pub fn into_history(self) -> History {
         self.history
     }
 
     #[must_use]
-    pub fn so_far(&self) -> &History {
+    pub fn as_history(&self) -> &History {
         &self.history
     }
 
-    fn client(&mut self, name: &str) -> u32 {
+    fn client_index(&mut self, name: &str) -> u32 {
         // Symbol 0 is `ABSENT`, so names start at 1.
-        let number = self.names.take(name).0 - 1;
+        let number = self.names.intern(name).0 - 1;
         if number as usize == self.open.len() {
             self.open.push(0);
-            let word = self.history.words.take(name);
-            self.history.clients.push(word);
+            let symbol = self.history.symbols.intern(name);
+            self.history.clients.push(symbol);
         }
         number
     }
 
-    fn open_of(&self, client: u32) -> Option<u32> {
+    fn open_operation(&self, client: u32) -> Option<u32> {
         self.open[client as usize].checked_sub(1)
     }
 
-    fn name(&self, client: u32) -> String {
-        String::from(self.history.words.text(self.history.clients[client as usize]))
+    fn client_name(&self, client: u32) -> String {
+        String::from(self.history.symbols.text(self.history.clients[client as usize]))
     }
 }
 
-fn fits(input: Input, output: Output) -> bool {
+fn is_valid_output(input: Input, output: Output) -> bool {
     match (input, output) {
-        (_, Output::Unknown | Output::Never) | (Input::Transaction(_), _) => true,
+        (_, Output::Unknown | Output::Failed) | (Input::Transaction(_), _) => true,
         (Input::Get, output) => matches!(output, Output::Found(_) | Output::FoundAt(..)),
         (Input::Cas(..), output) => !matches!(output, Output::FoundAt(..)),
-        (Input::PutAt(..), output) => matches!(output, Output::Done | Output::Differs),
+        (Input::PutAt(..), output) => matches!(output, Output::Done | Output::Mismatch),
         (Input::Put(_) | Input::Append(_) | Input::Delete | Input::Batch(..), output) => {
             output == Output::Done
         }
@@ -206,7 +223,7 @@ fn fits(input: Input, output: Output) -> bool {
 
 impl Input {
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Get => "get",
             Self::Put(_) | Self::PutAt(..) => "put",
@@ -219,25 +236,27 @@ impl Input {
     }
 }
 
-impl fmt::Display for Misfit {
+impl fmt::Display for HistoryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Busy(client, since) => {
+            Self::CallPending(client, since) => {
                 write!(
                     f,
                     "client {client} calls again before its call of line {since} has returned"
                 )
             }
-            Self::Idle(client) => {
+            Self::NoPendingCall(client) => {
                 write!(
                     f,
                     "client {client} is answered without an open call: a second return, or one without a call"
                 )
             }
-            Self::Other(client, asked) => {
-                write!(f, "the answer does not fit what client {client} asked for: {asked}")
+            Self::OutputMismatch(client, input) => {
+                write!(f, "the answer does not fit what client {client} asked for: {input}")
             }
-            Self::TooMany => f.write_str(&format!("more than {OPERATIONS_MAX} operations")),
+            Self::TooManyOperations => {
+                f.write_str(&format!("more than {MAX_OPERATIONS} operations"))
+            }
         }
     }
 }
@@ -247,26 +266,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_cannot_be_a_history_is_refused() {
-        let mut record = Record::new(None);
-        let (x, one) = (record.word("x"), record.word("1"));
-        assert_eq!(record.back("a", Output::Done, 1), Err(Misfit::Idle("a".into())));
-        assert_eq!(record.call("a", x, Input::Put(one), 2), Ok(0));
-        assert_eq!(record.call("a", x, Input::Get, 3), Err(Misfit::Busy("a".into(), 2)));
-        assert_eq!(record.back("a", Output::Found(one), 4).map_err(|_| ()), Err(()));
-        assert_eq!(record.back("a", Output::Done, 4), Err(Misfit::Idle("a".into())));
+    fn rejects_ill_formed_histories() {
+        let mut recorder = HistoryRecorder::new(None);
+        let (x, one) = (recorder.intern("x"), recorder.intern("1"));
+        assert_eq!(
+            recorder.complete("a", Output::Done, 1),
+            Err(HistoryError::NoPendingCall("a".into()))
+        );
+        assert_eq!(recorder.call("a", x, Input::Put(one), 2), Ok(0));
+        assert_eq!(
+            recorder.call("a", x, Input::Get, 3),
+            Err(HistoryError::CallPending("a".into(), 2))
+        );
+        assert_eq!(recorder.complete("a", Output::Found(one), 4).map_err(|_| ()), Err(()));
+        assert_eq!(
+            recorder.complete("a", Output::Done, 4),
+            Err(HistoryError::NoPendingCall("a".into()))
+        );
     }
 
     #[test]
-    fn an_unknown_end_stays_open_and_its_client_may_go_on() {
-        let mut record = Record::new(None);
-        let (x, one) = (record.word("x"), record.word("1"));
-        assert_eq!(record.call("a", x, Input::Put(one), 1), Ok(0));
-        assert_eq!(record.back("a", Output::Unknown, 2), Ok(0));
-        assert_eq!(record.call("a", x, Input::Get, 3), Ok(1));
-        assert_eq!(record.back("a", Output::Found(one), 4), Ok(1));
-        let history = record.history();
+    fn client_continues_after_unknown_outcome() {
+        let mut recorder = HistoryRecorder::new(None);
+        let (x, one) = (recorder.intern("x"), recorder.intern("1"));
+        assert_eq!(recorder.call("a", x, Input::Put(one), 1), Ok(0));
+        assert_eq!(recorder.complete("a", Output::Unknown, 2), Ok(0));
+        assert_eq!(recorder.call("a", x, Input::Get, 3), Ok(1));
+        assert_eq!(recorder.complete("a", Output::Found(one), 4), Ok(1));
+        let history = recorder.into_history();
         assert!(history.operations[0].is_open() && !history.operations[1].is_open());
-        assert_eq!((history.operations[1].call, history.operations[1].back), (1, 2));
+        assert_eq!((history.operations[1].call_time, history.operations[1].return_time), (1, 2));
     }
 }

@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::hash::Fold;
+use shardlab_base::hash::StableHasher;
 
 /// An interned string.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -12,22 +12,22 @@ pub struct Symbol(pub u32);
 pub const ABSENT: Symbol = Symbol(0);
 
 #[derive(Clone, Debug)]
-pub struct Symbols {
+pub struct SymbolTable {
     text: String,
     ends: Vec<u32>,
     /// Open addressing: symbol plus one, or 0 if free. The length is a power of two.
     table: Vec<u32>,
 }
 
-impl Default for Symbols {
+impl Default for SymbolTable {
     fn default() -> Self {
         // `ABSENT` is not in the hash table, so no string interns to it.
         Self { text: String::new(), ends: alloc::vec![0], table: alloc::vec![0; 64] }
     }
 }
 
-impl Symbols {
-    pub fn take(&mut self, text: &str) -> Symbol {
+impl SymbolTable {
+    pub fn intern(&mut self, text: &str) -> Symbol {
         let mut slot = self.slot(text);
         if self.table[slot] > 0 {
             return Symbol(self.table[slot] - 1);
@@ -44,8 +44,8 @@ impl Symbols {
 
     /// Resolves a symbol; `ABSENT` gives the empty string.
     #[must_use]
-    pub fn text(&self, word: Symbol) -> &str {
-        let at = word.0 as usize;
+    pub fn text(&self, symbol: Symbol) -> &str {
+        let at = symbol.0 as usize;
         let from = at.checked_sub(1).and_then(|before| self.ends.get(before)).copied().unwrap_or(0);
         let to = self.ends.get(at).copied().unwrap_or(from);
         self.text.get(from as usize..to as usize).unwrap_or_default()
@@ -53,8 +53,8 @@ impl Symbols {
 
     /// Like `text`, but `ABSENT` gives `null`.
     #[must_use]
-    pub fn shown(&self, word: Symbol) -> &str {
-        if word == ABSENT { "null" } else { self.text(word) }
+    pub fn display(&self, symbol: Symbol) -> &str {
+        if symbol == ABSENT { "null" } else { self.text(symbol) }
     }
 
     /// Number of symbols, including `ABSENT`.
@@ -78,7 +78,7 @@ impl Symbols {
     /// The slot that holds `text`, or the free slot for it.
     fn slot(&self, text: &str) -> usize {
         let mask = self.table.len() - 1;
-        let mut slot = Fold::of(text) as usize & mask;
+        let mut slot = StableHasher::of(text) as usize & mask;
         while self.table[slot] > 0 && self.text(Symbol(self.table[slot] - 1)) != text {
             slot = (slot + 1) & mask;
         }
@@ -100,16 +100,16 @@ mod tests {
     use alloc::format;
 
     #[test]
-    fn a_word_is_kept_once_and_the_absent_one_is_no_text() {
-        let mut words = Symbols::default();
-        let numbers: Vec<Symbol> = (0..500).map(|at| words.take(&format!("w{at}"))).collect();
-        for (at, word) in numbers.iter().enumerate() {
-            assert_eq!(words.take(&format!("w{at}")), *word);
-            assert_eq!(words.text(*word), format!("w{at}"));
+    fn interning_deduplicates_and_reserves_absent() {
+        let mut symbols = SymbolTable::default();
+        let numbers: Vec<Symbol> = (0..500).map(|at| symbols.intern(&format!("w{at}"))).collect();
+        for (at, symbol) in numbers.iter().enumerate() {
+            assert_eq!(symbols.intern(&format!("w{at}")), *symbol);
+            assert_eq!(symbols.text(*symbol), format!("w{at}"));
         }
-        let empty = words.take("");
+        let empty = symbols.intern("");
         assert_ne!(empty, ABSENT);
-        assert_eq!((words.text(empty), words.shown(ABSENT)), ("", "null"));
-        assert_eq!(words.len(), 502);
+        assert_eq!((symbols.text(empty), symbols.display(ABSENT)), ("", "null"));
+        assert_eq!(symbols.len(), 502);
     }
 }

@@ -9,7 +9,7 @@ const CYCLE_MILLIS: u64 = 146_097 * 86_400_000;
 
 /// Formats milliseconds since the Unix epoch as `2022-06-28T16:07:40.105Z`.
 #[must_use]
-pub fn text(millis: u64) -> String {
+pub fn format_timestamp(millis: u64) -> String {
     // jiff ends at the year 9999, but ULID and UUIDv7 timestamps reach 10889.
     let epoch = jiff::civil::datetime(1970, 1, 1, 0, 0, 0, 0);
     let time = epoch + Duration::from_millis(millis % CYCLE_MILLIS);
@@ -22,8 +22,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_moments_have_their_dates() {
-        for (millis, said) in [
+    fn formats_known_timestamps() {
+        for (millis, expected) in [
             (0, "1970-01-01T00:00:00.000Z"),
             (951_782_399_999, "2000-02-28T23:59:59.999Z"),
             (951_782_400_000, "2000-02-29T00:00:00.000Z"),
@@ -34,14 +34,14 @@ mod tests {
             (4_102_444_799_999, "2099-12-31T23:59:59.999Z"),
             ((1 << 48) - 1, "10889-08-02T05:31:50.655Z"),
         ] {
-            assert_eq!(text(millis), said);
+            assert_eq!(format_timestamp(millis), expected);
         }
     }
 
     #[test]
     fn years_continue_across_calendar_cycles() {
-        assert_eq!(text(CYCLE_MILLIS - 1), "2369-12-31T23:59:59.999Z");
-        assert_eq!(text(CYCLE_MILLIS), "2370-01-01T00:00:00.000Z");
-        assert!(text(u64::MAX).starts_with("584556019-"));
+        assert_eq!(format_timestamp(CYCLE_MILLIS - 1), "2369-12-31T23:59:59.999Z");
+        assert_eq!(format_timestamp(CYCLE_MILLIS), "2370-01-01T00:00:00.000Z");
+        assert!(format_timestamp(u64::MAX).starts_with("584556019-"));
     }
 }

@@ -1,5 +1,5 @@
 //! Auto-increment IDs. Independent counters on different shards produce duplicates.
 
-use super::layout::{Field, Role};
+use super::layout::{BitField, FieldRole};
 
-pub const FIELDS: &[Field] = &[Field::new("count", 64, Role::Sequence)];
+pub const FIELDS: &[BitField] = &[BitField::new("count", 64, FieldRole::Sequence)];

@@ -3,30 +3,30 @@
 //! The published function wraps the sequence modulo 1,024 regardless of the clock. Here, the
 //! 1,025th ID in a millisecond waits for the next one.
 
-use super::layout::{Field, Role};
+use super::layout::{BitField, FieldRole};
 
 /// 2011-08-24T21:07:01.721Z, as in the published code.
 pub const EPOCH: u64 = 1_314_220_021_721;
 
-pub const FIELDS: &[Field] = &[
-    Field::new("time", 41, Role::Time(EPOCH)),
-    Field::new("shard", 13, Role::Node),
-    Field::new("sequence", 10, Role::Sequence),
+pub const FIELDS: &[BitField] = &[
+    BitField::new("time", 41, FieldRole::Time(EPOCH)),
+    BitField::new("shard", 13, FieldRole::Node),
+    BitField::new("sequence", 10, FieldRole::Sequence),
 ];
 
 #[cfg(test)]
 mod tests {
-    use super::super::layout::{Parts, pack};
+    use super::super::layout::{IdComponents, pack};
     use super::*;
 
     #[test]
-    fn the_published_example_comes_out() {
+    fn encodes_published_example() {
         let (user, shards, count) = (31_341, 2_000, 5_001);
-        let parts = Parts {
+        let parts = IdComponents {
             time: 1_387_263_000,
             node: user % shards,
             sequence: count % 1_024,
-            ..Parts::default()
+            ..IdComponents::default()
         };
         assert_eq!((parts.node, parts.sequence), (1_341, 905));
         assert_eq!(pack(FIELDS, parts), 11_637_205_501_278_089);

@@ -1,12 +1,12 @@
 //! The supported ID schemes.
 
-use super::layout::{Field, Parts, Role, unpack, width};
+use super::layout::{BitField, FieldRole, IdComponents, unpack, width};
 use super::{composite, increment, instagram, snowflake, ulid, uuid};
 use alloc::string::{String, ToString};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
-pub enum Kind {
+pub enum IdScheme {
     /// A per-shard counter.
     Increment = 0,
     /// Random UUID.
@@ -23,7 +23,7 @@ pub enum Kind {
     Composite = 7,
 }
 
-impl Kind {
+impl IdScheme {
     pub const ALL: [Self; 8] = [
         Self::Increment,
         Self::Uuid4,
@@ -51,7 +51,7 @@ impl Kind {
     }
 
     #[must_use]
-    pub const fn about(self) -> &'static str {
+    pub const fn description(self) -> &'static str {
         match self {
             Self::Increment => "each shard counts for itself",
             Self::Uuid4 => "122 bits of chance",
@@ -65,17 +65,17 @@ impl Kind {
     }
 
     #[must_use]
-    pub fn named(word: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|kind| kind.name() == word)
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 
     /// The bit layout, most significant field first.
     #[must_use]
-    pub const fn fields(self) -> &'static [Field] {
+    pub const fn fields(self) -> &'static [BitField] {
         match self {
             Self::Increment => increment::FIELDS,
-            Self::Uuid4 => uuid::FOUR,
-            Self::Uuid7 => uuid::SEVEN,
+            Self::Uuid4 => uuid::V4_FIELDS,
+            Self::Uuid7 => uuid::V7_FIELDS,
             Self::Ulid => ulid::FIELDS,
             Self::Snowflake => snowflake::TWITTER,
             Self::Discord => snowflake::DISCORD,
@@ -91,8 +91,8 @@ impl Kind {
 
     /// Returns 0 if the layout has no node field.
     #[must_use]
-    pub fn nodes(self) -> u64 {
-        match width(self.fields(), |role| role == Role::Node) {
+    pub fn max_nodes(self) -> u64 {
+        match width(self.fields(), |role| role == FieldRole::Node) {
             0 => 0,
             bits => 1 << bits,
         }
@@ -102,34 +102,34 @@ impl Kind {
     #[must_use]
     pub fn epoch(self) -> Option<u64> {
         self.fields().iter().find_map(|field| match field.role {
-            Role::Time(epoch) => Some(epoch),
+            FieldRole::Time(epoch) => Some(epoch),
             _ => None,
         })
     }
 
     /// The embedded creation time, in Unix milliseconds.
     #[must_use]
-    pub fn made_at(self, id: u128) -> Option<u64> {
+    pub fn timestamp(self, id: u128) -> Option<u64> {
         Some(self.epoch()?.saturating_add(self.parts(id).time))
     }
 
     /// The embedded node or shard number.
     #[must_use]
-    pub fn made_by(self, id: u128) -> Option<u64> {
-        (self.nodes() > 0).then(|| self.parts(id).node)
+    pub fn node_id(self, id: u128) -> Option<u64> {
+        (self.max_nodes() > 0).then(|| self.parts(id).node)
     }
 
     #[must_use]
-    pub fn parts(self, id: u128) -> Parts {
+    pub fn parts(self, id: u128) -> IdComponents {
         unpack(self.fields(), id)
     }
 
     /// The canonical text form.
     #[must_use]
-    pub fn text(self, id: u128) -> String {
+    pub fn format(self, id: u128) -> String {
         match self {
-            Self::Uuid4 | Self::Uuid7 => uuid::text(id),
-            Self::Ulid => ulid::text(id),
+            Self::Uuid4 | Self::Uuid7 => uuid::encode(id),
+            Self::Ulid => ulid::encode(id),
             Self::Increment
             | Self::Snowflake
             | Self::Discord
@@ -144,16 +144,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_has_its_word_its_width_and_its_room_for_nodes() {
-        for kind in Kind::ALL {
-            assert_eq!(Kind::named(kind.name()), Some(kind));
-            let wide = matches!(kind, Kind::Uuid4 | Kind::Uuid7 | Kind::Ulid);
+    fn scheme_names_widths_and_node_limits() {
+        for kind in IdScheme::ALL {
+            assert_eq!(IdScheme::from_name(kind.name()), Some(kind));
+            let wide = matches!(kind, IdScheme::Uuid4 | IdScheme::Uuid7 | IdScheme::Ulid);
             assert_eq!(kind.bits(), if wide { 128 } else { 64 });
         }
-        assert_eq!(Kind::named("guid"), None);
-        assert_eq!(Kind::Snowflake.nodes(), 1_024);
-        assert_eq!(Kind::Instagram.nodes(), 8_192);
-        assert_eq!(Kind::Composite.nodes(), 65_536);
-        assert_eq!(Kind::Ulid.nodes(), 0);
+        assert_eq!(IdScheme::from_name("guid"), None);
+        assert_eq!(IdScheme::Snowflake.max_nodes(), 1_024);
+        assert_eq!(IdScheme::Instagram.max_nodes(), 8_192);
+        assert_eq!(IdScheme::Composite.max_nodes(), 65_536);
+        assert_eq!(IdScheme::Ulid.max_nodes(), 0);
     }
 }

@@ -1,29 +1,29 @@
 //! Packs and unpacks the bit fields of an ID.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum FieldRole {
     Fixed(u64),
     /// Milliseconds since this epoch, which is in Unix milliseconds.
     Time(u64),
     /// Node, machine or shard number.
     Node,
     /// The type of the identified entity.
-    Sort,
+    TypeTag,
     Sequence,
     Random,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Field {
+pub struct BitField {
     /// The name used in the scheme's specification.
     pub name: &'static str,
     pub bits: u32,
-    pub role: Role,
+    pub role: FieldRole,
 }
 
-impl Field {
+impl BitField {
     #[must_use]
-    pub const fn new(name: &'static str, bits: u32, role: Role) -> Self {
+    pub const fn new(name: &'static str, bits: u32, role: FieldRole) -> Self {
         Self { name, bits, role }
     }
 }
@@ -31,77 +31,77 @@ impl Field {
 /// One value per role. A role with several fields is split across them, most significant bits
 /// first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Parts {
+pub struct IdComponents {
     /// Milliseconds since the layout's epoch.
     pub time: u64,
     pub node: u64,
-    pub sort: u64,
+    pub type_tag: u64,
     pub sequence: u64,
     pub random: u128,
 }
 
 #[must_use]
-pub const fn low(number: u128, bits: u32) -> u128 {
+pub const fn low_bits(number: u128, bits: u32) -> u128 {
     if bits >= 128 { number } else { number & ((1 << bits) - 1) }
 }
 
 /// Total bits of the fields whose role matches.
 #[must_use]
-pub fn width(fields: &[Field], fits: impl Fn(Role) -> bool) -> u32 {
-    fields.iter().filter(|field| fits(field.role)).map(|field| field.bits).sum()
+pub fn width(fields: &[BitField], predicate: impl Fn(FieldRole) -> bool) -> u32 {
+    fields.iter().filter(|field| predicate(field.role)).map(|field| field.bits).sum()
 }
 
 /// Builds an ID, truncating components to their field widths.
 #[must_use]
-pub fn pack(fields: &[Field], mut parts: Parts) -> u128 {
-    let (mut id, mut at) = (0, 0);
+pub fn pack(fields: &[BitField], mut parts: IdComponents) -> u128 {
+    let (mut id, mut shift) = (0, 0);
     for field in fields.iter().rev() {
         let next = |from: &mut u64| {
-            let value = low(u128::from(*from), field.bits);
+            let value = low_bits(u128::from(*from), field.bits);
             *from = from.checked_shr(field.bits).unwrap_or(0);
             value
         };
         let value = match field.role {
-            Role::Fixed(bits) => low(u128::from(bits), field.bits),
-            Role::Time(_) => next(&mut parts.time),
-            Role::Node => next(&mut parts.node),
-            Role::Sort => next(&mut parts.sort),
-            Role::Sequence => next(&mut parts.sequence),
-            Role::Random => {
-                let value = low(parts.random, field.bits);
+            FieldRole::Fixed(bits) => low_bits(u128::from(bits), field.bits),
+            FieldRole::Time(_) => next(&mut parts.time),
+            FieldRole::Node => next(&mut parts.node),
+            FieldRole::TypeTag => next(&mut parts.type_tag),
+            FieldRole::Sequence => next(&mut parts.sequence),
+            FieldRole::Random => {
+                let value = low_bits(parts.random, field.bits);
                 parts.random = parts.random.checked_shr(field.bits).unwrap_or(0);
                 value
             }
         };
-        id |= value << at;
-        at += field.bits;
+        id |= value << shift;
+        shift += field.bits;
     }
     id
 }
 
 /// Each field with its value, most significant first.
-pub fn values(fields: &[Field], id: u128) -> impl Iterator<Item = (Field, u128)> {
-    let mut left = fields.iter().map(|field| field.bits).sum::<u32>();
+pub fn values(fields: &[BitField], id: u128) -> impl Iterator<Item = (BitField, u128)> {
+    let mut remaining = fields.iter().map(|field| field.bits).sum::<u32>();
     fields.iter().map(move |field| {
-        left -= field.bits;
-        (*field, low(id >> left, field.bits))
+        remaining -= field.bits;
+        (*field, low_bits(id >> remaining, field.bits))
     })
 }
 
 #[must_use]
-pub fn unpack(fields: &[Field], id: u128) -> Parts {
-    let mut parts = Parts::default();
+pub fn unpack(fields: &[BitField], id: u128) -> IdComponents {
+    let mut parts = IdComponents::default();
     for (field, value) in values(fields, id) {
         let into = |number: &mut u64| {
             *number = number.checked_shl(field.bits).unwrap_or(0) | value as u64;
         };
         match field.role {
-            Role::Fixed(_) => {}
-            Role::Time(_) => into(&mut parts.time),
-            Role::Node => into(&mut parts.node),
-            Role::Sort => into(&mut parts.sort),
-            Role::Sequence => into(&mut parts.sequence),
-            Role::Random => parts.random = parts.random << field.bits | value,
+            FieldRole::Fixed(_) => {}
+            FieldRole::Time(_) => into(&mut parts.time),
+            FieldRole::Node => into(&mut parts.node),
+            FieldRole::TypeTag => into(&mut parts.type_tag),
+            FieldRole::Sequence => into(&mut parts.sequence),
+            FieldRole::Random => parts.random = parts.random << field.bits | value,
         }
     }
     parts
@@ -112,26 +112,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_role_is_spread_over_its_fields_and_found_again() {
+    fn split_component_round_trips() {
         let fields = [
-            Field::new("time", 8, Role::Time(0)),
-            Field::new("high", 4, Role::Random),
-            Field::new("mark", 2, Role::Fixed(2)),
-            Field::new("low", 6, Role::Random),
+            BitField::new("time", 8, FieldRole::Time(0)),
+            BitField::new("high", 4, FieldRole::Random),
+            BitField::new("mark", 2, FieldRole::Fixed(2)),
+            BitField::new("low", 6, FieldRole::Random),
         ];
-        let parts = Parts { time: 0x12, random: 0b10_1100_0111, ..Parts::default() };
+        let parts = IdComponents { time: 0x12, random: 0b10_1100_0111, ..IdComponents::default() };
         let id = pack(&fields, parts);
         assert_eq!(id, 0b0001_0010_1011_1000_0111);
         assert_eq!(unpack(&fields, id), parts);
-        assert_eq!(width(&fields, |role| role == Role::Random), 10);
+        assert_eq!(width(&fields, |role| role == FieldRole::Random), 10);
     }
 
     #[test]
-    fn what_does_not_fit_is_cut_off() {
-        let fields = [Field::new("count", 64, Role::Sequence)];
-        let parts = Parts { sequence: u64::MAX, random: u128::MAX, ..Parts::default() };
+    fn pack_truncates_to_field_width() {
+        let fields = [BitField::new("count", 64, FieldRole::Sequence)];
+        let parts =
+            IdComponents { sequence: u64::MAX, random: u128::MAX, ..IdComponents::default() };
         assert_eq!(unpack(&fields, pack(&fields, parts)).sequence, u64::MAX);
-        let fields = [Field::new("random", 128, Role::Random)];
+        let fields = [BitField::new("random", 128, FieldRole::Random)];
         assert_eq!(pack(&fields, parts), u128::MAX);
     }
 }

@@ -8,25 +8,25 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Insert {
-    Fits,
+pub enum LeafInsert {
+    Inserted,
     /// Inserted after a page split.
     Split,
-    Known,
+    Duplicate,
 }
 
 /// Leaf pages, keyed by lower bound.
 #[derive(Clone, Debug)]
-pub struct Leaves {
-    page: usize,
+pub struct LeafPages {
+    page_capacity: usize,
     leaves: BTreeMap<u128, Leaf>,
     inserts: u64,
     len: u64,
     splits: u64,
-    in_last: u64,
+    rightmost_inserts: u64,
     touches: u64,
     /// `touches` at the end of the last complete window.
-    whole: u64,
+    full_window_touches: u64,
 }
 
 /// Keys are copy-on-write, so clones are cheap.
@@ -34,59 +34,68 @@ pub struct Leaves {
 struct Leaf {
     keys: Rc<Vec<u128>>,
     /// The last window in which an insert touched this leaf.
-    touched: u64,
+    last_window: u64,
 }
 
 /// Window size for counting distinct touched leaves.
-pub const STRETCH: u64 = 1_000;
+pub const WINDOW_INSERTS: u64 = 1_000;
 
-const PAGE_MAX: usize = 10_000;
+const MAX_PAGE_CAPACITY: usize = 10_000;
 
-impl Leaves {
+impl LeafPages {
     /// `page_capacity` is in entries, clamped to `2..=MAX_PAGE_CAPACITY`.
     #[must_use]
-    pub fn new(page: usize) -> Self {
-        let page = page.clamp(2, PAGE_MAX);
+    pub fn new(page_capacity: usize) -> Self {
+        let page_capacity = page_capacity.clamp(2, MAX_PAGE_CAPACITY);
         let leaves = BTreeMap::from_iter([(0, Leaf::default())]);
-        Self { page, leaves, inserts: 0, len: 0, splits: 0, in_last: 0, touches: 0, whole: 0 }
+        Self {
+            page_capacity,
+            leaves,
+            inserts: 0,
+            len: 0,
+            splits: 0,
+            rightmost_inserts: 0,
+            touches: 0,
+            full_window_touches: 0,
+        }
     }
 
-    pub fn insert(&mut self, key: u128) -> Insert {
+    pub fn insert(&mut self, key: u128) -> LeafInsert {
         let last = self.leaves.last_key_value().map_or(0, |(low, _)| *low);
         // The first leaf begins at zero, so there is always one.
         let Some((&low, leaf)) = self.leaves.range_mut(..=key).next_back() else {
-            return Insert::Known;
+            return LeafInsert::Duplicate;
         };
-        if self.inserts.is_multiple_of(STRETCH) {
-            self.whole = self.touches;
+        if self.inserts.is_multiple_of(WINDOW_INSERTS) {
+            self.full_window_touches = self.touches;
         }
         self.inserts += 1;
-        let stretch = self.inserts.div_ceil(STRETCH);
-        if leaf.touched != stretch {
-            leaf.touched = stretch;
+        let window = self.inserts.div_ceil(WINDOW_INSERTS);
+        if leaf.last_window != window {
+            leaf.last_window = window;
             self.touches += 1;
         }
-        let Err(place) = leaf.keys.binary_search(&key) else { return Insert::Known };
+        let Err(index) = leaf.keys.binary_search(&key) else { return LeafInsert::Duplicate };
         self.len += 1;
-        self.in_last += u64::from(low == last);
+        self.rightmost_inserts += u64::from(low == last);
         let keys = Rc::make_mut(&mut leaf.keys);
-        if keys.len() < self.page {
-            keys.insert(place, key);
-            return Insert::Fits;
+        if keys.len() < self.page_capacity {
+            keys.insert(index, key);
+            return LeafInsert::Inserted;
         }
         // Rightmost split: a new maximum starts a new leaf, leaving the old one full.
-        let at = if low == last && place == keys.len() { place } else { keys.len() / 2 };
+        let at = if low == last && index == keys.len() { index } else { keys.len() / 2 };
         let mut upper = keys.split_off(at);
-        if place < at || at < self.page && place == at {
-            keys.insert(place, key);
+        if index < at || at < self.page_capacity && index == at {
+            keys.insert(index, key);
         } else {
-            upper.insert(place - at, key);
+            upper.insert(index - at, key);
         }
         let first = upper[0];
         self.splits += 1;
         self.touches += 1;
-        self.leaves.insert(first, Leaf { keys: Rc::new(upper), touched: stretch });
-        Insert::Split
+        self.leaves.insert(first, Leaf { keys: Rc::new(upper), last_window: window });
+        LeafInsert::Split
     }
 
     /// Number of distinct keys.
@@ -101,7 +110,7 @@ impl Leaves {
     }
 
     #[must_use]
-    pub fn leaves(&self) -> u64 {
+    pub fn leaf_count(&self) -> u64 {
         self.leaves.len() as u64
     }
 
@@ -112,28 +121,32 @@ impl Leaves {
 
     /// Fill factor, in parts per million.
     #[must_use]
-    pub fn fill(&self) -> u64 {
-        self.len * 1_000_000 / (self.leaves() * self.page as u64)
+    pub fn fill_ppm(&self) -> u64 {
+        self.len * 1_000_000 / (self.leaf_count() * self.page_capacity as u64)
     }
 
     /// Share of inserts into the rightmost leaf, in parts per million.
     #[must_use]
-    pub fn in_last(&self) -> u64 {
-        self.in_last * 1_000_000 / self.len.max(1)
+    pub fn rightmost_ppm(&self) -> u64 {
+        self.rightmost_inserts * 1_000_000 / self.len.max(1)
     }
 
     /// Mean distinct leaves touched per window, in millionths. Uses the partial window until one is
     /// complete.
     #[must_use]
-    pub fn touched(&self) -> u64 {
-        let stretches = self.inserts / STRETCH;
-        let whole = if self.inserts.is_multiple_of(STRETCH) { self.touches } else { self.whole };
-        let touches = if stretches == 0 { self.touches } else { whole };
-        (u128::from(touches) * 1_000_000 / u128::from(stretches.max(1))) as u64
+    pub fn touched_per_window(&self) -> u64 {
+        let windows = self.inserts / WINDOW_INSERTS;
+        let full_window_touches = if self.inserts.is_multiple_of(WINDOW_INSERTS) {
+            self.touches
+        } else {
+            self.full_window_touches
+        };
+        let touches = if windows == 0 { self.touches } else { full_window_touches };
+        (u128::from(touches) * 1_000_000 / u128::from(windows.max(1))) as u64
     }
 
     /// Keys per leaf, in key order.
-    pub fn fills(&self) -> impl Iterator<Item = usize> {
+    pub fn leaf_sizes(&self) -> impl Iterator<Item = usize> {
         self.leaves.values().map(|leaf| leaf.keys.len())
     }
 }
@@ -144,50 +157,50 @@ mod tests {
     use shardlab_base::Rng;
 
     #[test]
-    fn rising_keys_fill_every_leaf_and_split_only_at_the_end() {
-        let mut leaves = Leaves::new(100);
+    fn ascending_keys_fill_leaves() {
+        let mut leaves = LeafPages::new(100);
         for key in 0..10_000 {
             leaves.insert(key);
         }
-        assert_eq!((leaves.leaves(), leaves.splits()), (100, 99));
-        assert_eq!((leaves.fill(), leaves.in_last()), (1_000_000, 1_000_000));
-        assert!(leaves.touched() <= 11_000_000, "{}", leaves.touched());
+        assert_eq!((leaves.leaf_count(), leaves.splits()), (100, 99));
+        assert_eq!((leaves.fill_ppm(), leaves.rightmost_ppm()), (1_000_000, 1_000_000));
+        assert!(leaves.touched_per_window() <= 11_000_000, "{}", leaves.touched_per_window());
     }
 
     #[test]
-    fn keys_of_chance_leave_leaves_seven_tenths_full() {
-        let mut leaves = Leaves::new(100);
+    fn random_keys_fill_leaves_to_70_percent() {
+        let mut leaves = LeafPages::new(100);
         let mut rng = Rng::derive(2, 2);
         for _ in 0..100_000 {
-            leaves.insert(u128::from(rng.bits()));
+            leaves.insert(u128::from(rng.next_u64()));
         }
         // ln 2, as Yao found for B-trees.
-        assert!((670_000..720_000).contains(&leaves.fill()), "{}", leaves.fill());
-        assert!(leaves.in_last() < 20_000, "{}", leaves.in_last());
-        assert!(leaves.touched() > 300_000_000, "{}", leaves.touched());
-        assert_eq!(leaves.fills().sum::<usize>() as u64, leaves.len());
+        assert!((670_000..720_000).contains(&leaves.fill_ppm()), "{}", leaves.fill_ppm());
+        assert!(leaves.rightmost_ppm() < 20_000, "{}", leaves.rightmost_ppm());
+        assert!(leaves.touched_per_window() > 300_000_000, "{}", leaves.touched_per_window());
+        assert_eq!(leaves.leaf_sizes().sum::<usize>() as u64, leaves.len());
     }
 
     #[test]
     fn every_key_is_found_again_and_leaves_stay_sorted() {
-        for page in [0, 1, 2, 3, 5] {
-            let mut leaves = Leaves::new(page);
-            let mut rng = Rng::derive(page as u64, 9);
+        for page_capacity in [0, 1, 2, 3, 5] {
+            let mut leaves = LeafPages::new(page_capacity);
+            let mut rng = Rng::derive(page_capacity as u64, 9);
             let keys: Vec<u128> = (0..500).map(|_| u128::from(rng.below(300))).collect();
             let mut known = alloc::collections::BTreeSet::new();
             for key in &keys {
-                assert_eq!(leaves.insert(*key) == Insert::Known, !known.insert(*key));
+                assert_eq!(leaves.insert(*key) == LeafInsert::Duplicate, !known.insert(*key));
             }
             let all: Vec<u128> =
                 leaves.leaves.values().flat_map(|leaf| leaf.keys.iter().copied()).collect();
-            assert!(all.iter().eq(known.iter()), "page {page}");
+            assert!(all.iter().eq(known.iter()), "page {page_capacity}");
             assert!(leaves.leaves.iter().all(|(low, leaf)| {
-                leaf.keys.len() <= page.max(2) && leaf.keys.iter().all(|key| key >= low)
+                leaf.keys.len() <= page_capacity.max(2) && leaf.keys.iter().all(|key| key >= low)
             }));
         }
-        let mut leaves = Leaves::new(2);
-        assert!(leaves.is_empty() && leaves.fill() == 0 && leaves.touched() == 0);
+        let mut leaves = LeafPages::new(2);
+        assert!(leaves.is_empty() && leaves.fill_ppm() == 0 && leaves.touched_per_window() == 0);
         leaves.insert(u128::MAX);
-        assert_eq!(leaves.insert(u128::MAX), Insert::Known);
+        assert_eq!(leaves.insert(u128::MAX), LeafInsert::Duplicate);
     }
 }

@@ -15,19 +15,19 @@ extern crate alloc;
 
 pub mod civil;
 pub mod composite;
+pub mod decoder;
+pub mod generator;
 pub mod increment;
 pub mod instagram;
 pub mod kind;
 pub mod layout;
 pub mod leaf;
-pub mod maker;
-pub mod reading;
 pub mod snowflake;
 pub mod ulid;
 pub mod uuid;
 
-pub use kind::Kind;
-pub use layout::{Field, Parts, Role};
-pub use leaf::{Insert, Leaves};
-pub use maker::{Backwards, Maker, Refusal};
-pub use reading::{Part, Reading, Unreadable, decode};
+pub use decoder::{DecodedField, DecodedId, IdDecodeError, decode};
+pub use generator::{ClockRegressionPolicy, GenerateError, IdGenerator};
+pub use kind::IdScheme;
+pub use layout::{BitField, FieldRole, IdComponents};
+pub use leaf::{LeafInsert, LeafPages};

@@ -8,37 +8,37 @@ pub type VersionId = u64;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Access {
-    pub by: TransactionId,
-    pub what: Touch,
+    pub txn: TransactionId,
+    pub kind: AccessKind,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Touch {
+pub enum AccessKind {
     /// The versions visible to a read, whether or not they matched the filter. Unlisted keys were
     /// seen as absent.
-    Looked(Filter, Vec<(Key, VersionId)>),
+    Read(Filter, Vec<(Key, VersionId)>),
     /// A new version; `None` is a tombstone.
-    Wrote(Key, VersionId, Option<Value>),
+    Write(Key, VersionId, Option<Value>),
     /// A version discarded by a rollback to a savepoint.
-    TookBack(Key, VersionId),
+    Undo(Key, VersionId),
 }
 
 /// Records nothing until enabled.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Log(Option<Vec<Access>>);
+pub(super) struct AccessLog(Option<Vec<Access>>);
 
-impl Log {
-    pub(super) fn begin(&mut self) {
+impl AccessLog {
+    pub(super) fn enable(&mut self) {
         self.0.get_or_insert_default();
     }
 
-    pub(super) fn is_kept(&self) -> bool {
+    pub(super) fn is_enabled(&self) -> bool {
         self.0.is_some()
     }
 
-    pub(super) fn add(&mut self, by: TransactionId, what: Touch) {
+    pub(super) fn record(&mut self, txn: TransactionId, kind: AccessKind) {
         if let Some(log) = &mut self.0 {
-            log.push(Access { by, what });
+            log.push(Access { txn, kind });
         }
     }
 

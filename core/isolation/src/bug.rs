@@ -8,7 +8,7 @@ pub enum Bug {
     /// Every statement takes a new snapshot, regardless of the level.
     LateSnapshot = 1,
     /// Garbage collection removes versions still visible to a snapshot.
-    EarlyCollect = 2,
+    EarlyGc = 2,
     /// SSI tracks point reads but not predicate reads.
     UntrackedSearches = 3,
     /// Write locks are released after the write instead of at the end of the transaction.
@@ -20,7 +20,7 @@ pub enum Bug {
     /// A pushed transaction commits without refreshing its reads.
     BlindRefresh = 7,
     /// SSI detects only dangerous structures of two transactions, not of three.
-    NearSighted = 8,
+    TwoCyclesOnly = 8,
     /// A retry reads at the timestamp of the aborted attempt.
     ReusedTimestamp = 9,
     /// Each row is read from its own snapshot, taken at first access.

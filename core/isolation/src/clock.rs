@@ -7,7 +7,7 @@
 use super::engine::Engine;
 
 /// Width of the logical counter. Overflow carries into the next microsecond.
-const LOGICAL: u32 = 10;
+const LOGICAL_BITS: u32 = 10;
 
 /// A position in commit order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +23,7 @@ impl Timestamp {
     /// The first hybrid timestamp of a wall time in microseconds.
     #[must_use]
     pub fn at_wall(micros: u64) -> Self {
-        Self(micros.min(u64::MAX >> (LOGICAL + 1)) << LOGICAL | 1)
+        Self(micros.min(u64::MAX >> (LOGICAL_BITS + 1)) << LOGICAL_BITS | 1)
     }
 }
 
@@ -31,11 +31,11 @@ impl Engine {
     /// The timestamp that a snapshot would get now.
     #[must_use]
     pub fn now(&self) -> Timestamp {
-        Timestamp(self.commits)
+        Timestamp(self.last_commit_ts)
     }
 
     /// Advances the clock to a reading of the wall clock. An older reading changes nothing.
-    pub fn observe(&mut self, seen: Timestamp) {
-        self.commits = self.commits.max(seen.0);
+    pub fn observe(&mut self, reading: Timestamp) {
+        self.last_commit_ts = self.last_commit_ts.max(reading.0);
     }
 }

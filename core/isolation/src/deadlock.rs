@@ -4,11 +4,11 @@
 //! attempt and eventually becomes the oldest, which prevents starvation.
 
 use super::engine::Engine;
-use super::transaction::Running;
-use super::{Failure, Step, TransactionId};
+use super::transaction::ActiveStatement;
+use super::{StatementStatus, TransactionId, TxnError};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Deadlocks {
+pub enum DeadlockPolicy {
     /// Searches the wait-for graph for a cycle and aborts one member.
     #[default]
     Detect,
@@ -19,45 +19,46 @@ pub enum Deadlocks {
 }
 
 impl Engine {
-    pub fn handle(&mut self, deadlocks: Deadlocks) {
-        self.deadlocks = deadlocks;
+    pub fn set_deadlock_policy(&mut self, policy: DeadlockPolicy) {
+        self.deadlock_policy = policy;
     }
 
     /// Gives a retry the age of its first attempt.
-    pub fn keep_age(&mut self, id: TransactionId, first_try: TransactionId) {
-        self.transactions[id.index()].first_try = Some(first_try);
+    pub fn inherit_age(&mut self, id: TransactionId, first_attempt: TransactionId) {
+        self.transactions[id.index()].first_attempt = Some(first_attempt);
     }
 
     /// The first of `blockers` that the policy forbids `id` to wait for.
-    pub(super) fn forbidden(
+    pub(super) fn forbidden_wait(
         &self,
         id: TransactionId,
-        others: &[TransactionId],
+        blockers: &[TransactionId],
     ) -> Option<TransactionId> {
-        let birth = |of: TransactionId| (self.transactions[of.index()].first_try.unwrap_or(of), of);
-        others.iter().copied().find(|other| match self.deadlocks {
-            Deadlocks::Detect => false,
-            Deadlocks::WoundWait => birth(id) < birth(*other),
-            Deadlocks::WaitDie => birth(id) > birth(*other),
+        let start_order =
+            |txn: TransactionId| (self.transactions[txn.index()].first_attempt.unwrap_or(txn), txn);
+        blockers.iter().copied().find(|other| match self.deadlock_policy {
+            DeadlockPolicy::Detect => false,
+            DeadlockPolicy::WoundWait => start_order(id) < start_order(*other),
+            DeadlockPolicy::WaitDie => start_order(id) > start_order(*other),
         })
     }
 
     /// Aborts the younger of two transactions in place of a forbidden wait.
-    pub(super) fn prevent(
+    pub(super) fn abort_younger(
         &mut self,
         id: TransactionId,
-        running: Running,
+        running: ActiveStatement,
         other: TransactionId,
-    ) -> Step {
-        if self.deadlocks == Deadlocks::WaitDie {
-            return self.fail(id, Failure::Died(other));
+    ) -> StatementStatus {
+        if self.deadlock_policy == DeadlockPolicy::WaitDie {
+            return self.fail(id, TxnError::Died(other));
         }
         self.explain_wound(other, id);
         match self.transactions[other.index()].running {
-            Some(_) => self.failed.push((other, Failure::Wounded(id))),
-            None => self.transactions[other.index()].untold = Some(Failure::Wounded(id)),
+            Some(_) => self.aborted_waiters.push((other, TxnError::Wounded(id))),
+            None => self.transactions[other.index()].pending_failure = Some(TxnError::Wounded(id)),
         }
-        self.undo(other);
-        self.proceed(id, running)
+        self.roll_back(other);
+        self.run_statement(id, running)
     }
 }

@@ -1,20 +1,23 @@
 //! The transaction engine: begins transactions, dispatches statements, and suspends and resumes
 //! waiters.
 
-use super::access::{Access, Log, VersionId};
+use super::access::{Access, AccessLog, VersionId};
 use super::bug::{Bug, Bugs};
-use super::clash::Journal;
-use super::conflict::Conflicts;
-use super::deadlock::Deadlocks;
-use super::level::{Changes, Rules, Sight};
-use super::lock::Locks;
-use super::read_only::Safety;
+use super::conflict_report::StatementJournal;
+use super::deadlock::DeadlockPolicy;
+use super::level::{IsolationRules, ReadPolicy, WritePolicy};
+use super::lock_table::LockTable;
+use super::read_only::SnapshotSafety;
 use super::row::RowId;
-use super::rows::Rows;
-use super::statement::read_by;
-use super::table::Table;
-use super::transaction::{Running, State, Transaction};
-use super::{Answer, Failure, Filter, Key, Level, Statement, Step, TransactionId, Value};
+use super::row_store::RowStore;
+use super::ssi::SsiTracker;
+use super::statement::read_filter;
+use super::transaction::{ActiveStatement, Transaction, TxnState};
+use super::txn_table::TxnTable;
+use super::{
+    Filter, IsolationLevel, Key, Statement, StatementOutput, StatementStatus, TransactionId,
+    TxnError, Value,
+};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -22,32 +25,32 @@ use alloc::vec::Vec;
 /// A single multi-version table and its transactions.
 #[derive(Clone, Debug, Default)]
 pub struct Engine {
-    pub(super) rows: Rows,
+    pub(super) rows: RowStore,
     /// Whether any key has had more than one row; see `RowId`.
-    pub(super) has_twins: bool,
+    pub(super) has_reinserted_keys: bool,
     /// Rows with superseded versions or only a tombstone. May contain duplicates.
-    pub(super) stale: Vec<RowId>,
+    pub(super) gc_candidates: Vec<RowId>,
     /// Versions removed inline by writers since the last garbage collection.
-    pub(super) pruned: usize,
-    pub(super) transactions: Table,
+    pub(super) pruned_versions: usize,
+    pub(super) transactions: TxnTable,
     /// Size above which the transaction table is pruned.
-    pub(super) crowd: usize,
-    pub(super) commits: u64,
-    pub(super) places: u64,
-    pub(super) conflicts: Conflicts,
+    pub(super) prune_threshold: usize,
+    pub(super) last_commit_ts: u64,
+    pub(super) last_version_id: u64,
+    pub(super) ssi: SsiTracker,
     /// Blocked transactions in FIFO order.
-    pub(super) line: Vec<TransactionId>,
-    pub(super) locks: Locks,
+    pub(super) wait_queue: Vec<TransactionId>,
+    pub(super) locks: LockTable,
     /// Transactions aborted while blocked, to be reported by `resume_next`.
-    pub(super) failed: Vec<(TransactionId, Failure)>,
-    pub(super) deadlocks: Deadlocks,
-    pub(super) journal: Option<Journal>,
+    pub(super) aborted_waiters: Vec<(TransactionId, TxnError)>,
+    pub(super) deadlock_policy: DeadlockPolicy,
+    pub(super) journal: Option<StatementJournal>,
     /// Versions that were replaced up to this timestamp may be gone.
-    pub(super) collected: u64,
-    pub(super) log: Log,
+    pub(super) gc_watermark: u64,
+    pub(super) access_log: AccessLog,
     pub(super) bugs: Bugs,
     /// `Bug::RowSnapshots`: the timestamp of each transaction's first access to each key.
-    first_looks: Vec<(TransactionId, Key, u64)>,
+    row_snapshots: Vec<(TransactionId, Key, u64)>,
 }
 
 impl Engine {
@@ -55,7 +58,7 @@ impl Engine {
     #[must_use]
     pub fn new(rows: impl IntoIterator<Item = (Key, Value)>) -> Self {
         let mut engine = Self::default();
-        let loader = engine.begin(Level::ReadCommitted);
+        let loader = engine.begin(IsolationLevel::ReadCommitted);
         for (key, value) in rows {
             engine.execute(loader, Statement::Insert(key, value));
         }
@@ -63,101 +66,109 @@ impl Engine {
         engine
     }
 
-    pub fn make(&mut self, bugs: Bugs) {
+    pub fn set_bugs(&mut self, bugs: Bugs) {
         self.bugs = bugs;
-        self.conflicts.is_near_sighted = bugs.has(Bug::NearSighted);
+        self.ssi.two_cycles_only = bugs.has(Bug::TwoCyclesOnly);
     }
 
-    pub fn keep_accesses(&mut self) {
-        self.log.begin();
+    pub fn enable_access_log(&mut self) {
+        self.access_log.enable();
     }
 
-    pub fn accesses(&mut self) -> Vec<Access> {
-        self.log.take()
+    pub fn take_accesses(&mut self) -> Vec<Access> {
+        self.access_log.take()
     }
 
-    pub fn begin(&mut self, level: Level) -> TransactionId {
-        let id = TransactionId(self.transactions.next() as u32);
+    pub fn begin(&mut self, level: IsolationLevel) -> TransactionId {
+        let id = TransactionId(self.transactions.next_id() as u32);
         self.transactions.push(Transaction::new(level));
         id
     }
 
     /// Begins the next transaction of a session. `last` matters only to `Bug::ReusedTimestamp`.
-    pub fn begin_after(&mut self, last: TransactionId, level: Level) -> TransactionId {
+    pub fn begin_after(&mut self, last: TransactionId, level: IsolationLevel) -> TransactionId {
         let id = self.begin(level);
         let last = &self.transactions[last.index()];
         if self.bugs.has(Bug::ReusedTimestamp)
-            && last.state == State::Aborted
-            && level.rules().sight == Sight::Transaction
+            && last.state == TxnState::Aborted
+            && level.rules().read_policy == ReadPolicy::TransactionSnapshot
         {
-            self.transactions[id.index()].reads_at = last.reads_at.or(last.snapshot);
+            self.transactions[id.index()].read_ts = last.read_ts.or(last.snapshot);
         }
         id
     }
 
     #[inline]
-    pub fn execute(&mut self, id: TransactionId, statement: Statement) -> Step {
-        self.act_on_one(id, statement).unwrap_or_else(|| self.start(id, statement))
+    pub fn execute(&mut self, id: TransactionId, statement: Statement) -> StatementStatus {
+        self.try_fast_path(id, statement).unwrap_or_else(|| self.execute_general(id, statement))
     }
 
-    fn start(&mut self, id: TransactionId, statement: Statement) -> Step {
-        let commits = self.commits;
-        let of_row = self.bugs.has(Bug::RowSnapshots).then(|| self.first_look(id, statement));
+    fn execute_general(&mut self, id: TransactionId, statement: Statement) -> StatementStatus {
+        let last_commit_ts = self.last_commit_ts;
+        let row_snapshot =
+            self.bugs.has(Bug::RowSnapshots).then(|| self.snapshot_for_row(id, statement));
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
-            return Step::Failed(Failure::Busy);
+            return StatementStatus::Failed(TxnError::Busy);
         };
         if transaction.ended || transaction.running.is_some() {
-            return Step::Failed(Failure::Busy);
+            return StatementStatus::Failed(TxnError::Busy);
         }
-        if transaction.state != State::Active || transaction.has_failed {
-            return Step::Failed(transaction.untold.take().unwrap_or(Failure::Aborted));
+        if transaction.state != TxnState::Active || transaction.has_failed {
+            return StatementStatus::Failed(
+                transaction.pending_failure.take().unwrap_or(TxnError::Aborted),
+            );
         }
         let rules = transaction.level.rules();
-        if rules.first_wins {
-            transaction.reads_at = Some(commits);
-        } else if rules.sight == Sight::Statement || self.bugs.has(Bug::LateSnapshot) {
+        if rules.first_writer_wins {
+            transaction.read_ts = Some(last_commit_ts);
+        } else if rules.read_policy == ReadPolicy::StatementSnapshot
+            || self.bugs.has(Bug::LateSnapshot)
+        {
             transaction.snapshot = None;
-        } else if of_row.is_some() {
-            transaction.snapshot = of_row;
+        } else if row_snapshot.is_some() {
+            transaction.snapshot = row_snapshot;
         }
-        let takes_snapshot = match rules.changes {
-            Changes::Seen | Changes::First | Changes::Apart | Changes::Ordered => true,
+        let takes_snapshot = match rules.write_policy {
+            WritePolicy::Mvcc
+            | WritePolicy::FirstUpdaterWins
+            | WritePolicy::Optimistic
+            | WritePolicy::TimestampOrdered => true,
             // Writes see the latest versions; the first plain read takes the snapshot.
-            Changes::Locked(_) => matches!(statement, Statement::Read(_)),
+            WritePolicy::Locking(_) => matches!(statement, Statement::Read(_)),
         };
         if takes_snapshot {
-            transaction.snapshot.get_or_insert(commits);
+            transaction.snapshot.get_or_insert(last_commit_ts);
         }
-        if let (Changes::Apart, Some(filter)) = (rules.changes, read_by(statement))
-            && rules.tracks
+        if let (WritePolicy::Optimistic, Some(filter)) =
+            (rules.write_policy, read_filter(statement))
+            && rules.validates_reads
         {
             transaction.reads.push(filter);
         }
         if let Statement::Insert(key, _) = statement {
-            transaction.at = key;
+            transaction.current_key = key;
         }
         if let Some(journal) = &mut self.journal {
-            journal.begin(id, statement);
+            journal.record_statement(id, statement);
         }
         if transaction.read_only.is_some()
-            && let Some(step) = self.admit(id, statement)
+            && let Some(step) = self.admit_read_only(id, statement)
         {
             return step;
         }
         let locks = self.takes_locks(id, statement);
         if let Statement::Read(filter) = statement
             && !locks
-            && !self.log.is_kept()
-            && rules.changes != Changes::Ordered
+            && !self.access_log.is_enabled()
+            && rules.write_policy != WritePolicy::TimestampOrdered
         {
-            let followed = self.is_followed(id)
-                && (filter.names_keys() || !self.bugs.has(Bug::UntrackedSearches));
-            let (rows, writers) = self.read(id, filter, followed);
-            let may_read =
-                !followed || self.conflicts.reads(id, filter, &writers, &self.transactions);
+            let tracked = self.is_ssi_tracked(id)
+                && (filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedSearches));
+            let (rows, writers) = self.read(id, filter, tracked);
+            let may_read = !tracked || self.ssi.on_read(id, filter, &writers, &self.transactions);
             return match may_read {
-                true => Step::Done(Answer::Rows(rows.into())),
-                false => self.fail(id, Failure::Dependencies),
+                true => StatementStatus::Done(StatementOutput::Rows(rows.into())),
+                false => self.fail(id, TxnError::SerializationFailure),
             };
         }
         let rows = match statement {
@@ -165,35 +176,38 @@ impl Engine {
             Statement::Read(filter)
             | Statement::Lock(filter, _)
             | Statement::Update(filter, _)
-            | Statement::Delete(filter) => self.fitting(id, filter),
+            | Statement::Delete(filter) => self.matching_rows(id, filter),
             Statement::Insert(..) => VecDeque::new(),
         };
-        let keeps = self.log.is_kept() && (!locks || rules.changes == Changes::First);
-        let seen = if keeps { self.all_seen(id, statement) } else { Vec::new() };
-        let running = Running { rows, seen, ..Running::new(statement) };
-        match self.follows(id, statement) {
-            true => self.proceed(id, running),
-            false => self.fail(id, Failure::Dependencies),
+        let logs_reads = self.access_log.is_enabled()
+            && (!locks || rules.write_policy == WritePolicy::FirstUpdaterWins);
+        let seen = if logs_reads { self.visible_versions(id, statement) } else { Vec::new() };
+        let running =
+            ActiveStatement { rows, read_versions: seen, ..ActiveStatement::new(statement) };
+        match self.track_statement(id, statement) {
+            true => self.run_statement(id, running),
+            false => self.fail(id, TxnError::SerializationFailure),
         }
     }
 
     /// The timestamp at which the transaction first accessed the statement's key.
-    fn first_look(&mut self, id: TransactionId, statement: Statement) -> u64 {
-        let Some(Filter::Key(key)) = read_by(statement) else { return self.commits };
-        let mut looks = core::mem::take(&mut self.first_looks);
-        looks.retain(|(by, ..)| self.is_open(*by));
-        let known = looks.iter().find(|(by, of, _)| (*by, *of) == (id, key)).map(|it| it.2);
-        looks.extend(known.is_none().then_some((id, key, self.commits)));
-        self.first_looks = looks;
-        known.unwrap_or(self.commits)
+    fn snapshot_for_row(&mut self, id: TransactionId, statement: Statement) -> u64 {
+        let Some(Filter::Key(key)) = read_filter(statement) else { return self.last_commit_ts };
+        let mut snapshots = core::mem::take(&mut self.row_snapshots);
+        snapshots.retain(|(by, ..)| self.is_open(*by));
+        let existing =
+            snapshots.iter().find(|(by, row_key, _)| (*by, *row_key) == (id, key)).map(|it| it.2);
+        snapshots.extend(existing.is_none().then_some((id, key, self.last_commit_ts)));
+        self.row_snapshots = snapshots;
+        existing.unwrap_or(self.last_commit_ts)
     }
 
     /// Registers the statement's read with SSI, if tracked. Returns false if the transaction must
     /// abort.
-    pub(super) fn follows(&mut self, id: TransactionId, statement: Statement) -> bool {
-        match read_by(statement).filter(|_| self.is_followed(id)) {
-            Some(filter) if filter.names_keys() || !self.bugs.has(Bug::UntrackedSearches) => {
-                self.reads(id, filter)
+    pub(super) fn track_statement(&mut self, id: TransactionId, statement: Statement) -> bool {
+        match read_filter(statement).filter(|_| self.is_ssi_tracked(id)) {
+            Some(filter) if filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedSearches) => {
+                self.track_read(id, filter)
             }
             _ => true,
         }
@@ -201,98 +215,100 @@ impl Engine {
 
     /// Reports an aborted waiter, or resumes the longest-waiting unblocked statement. Call until it
     /// returns `None` whenever locks may have been released.
-    pub fn go_on(&mut self) -> Option<(TransactionId, Step)> {
-        if !self.failed.is_empty() {
-            let (id, why) = self.failed.remove(0);
-            return Some((id, Step::Failed(why)));
+    pub fn resume_next(&mut self) -> Option<(TransactionId, StatementStatus)> {
+        if !self.aborted_waiters.is_empty() {
+            let (id, failure) = self.aborted_waiters.remove(0);
+            return Some((id, StatementStatus::Failed(failure)));
         }
-        let is_over = |id: &TransactionId| {
+        let can_resume = |id: &TransactionId| {
             let Some(running) = &self.transactions[id.index()].running else { return false };
             if self.takes_locks(*id, running.statement) {
                 // A lock that was granted meanwhile can turn a wait into a forbidden one.
-                let others = self.locks.waits_for(*id);
-                return others.is_empty() || self.forbidden(*id, &others).is_some();
+                let blockers = self.locks.waits_for(*id);
+                return blockers.is_empty() || self.forbidden_wait(*id, &blockers).is_some();
             }
-            running.is_free || running.waits_for.is_some_and(|other| !self.is_active(other))
+            running.lock_released || running.waits_for.is_some_and(|other| !self.is_active(other))
         };
-        let at = self.line.iter().position(is_over)?;
-        let id = self.line.remove(at);
+        let index = self.wait_queue.iter().position(can_resume)?;
+        let id = self.wait_queue.remove(index);
         let running = self.transactions[id.index()].running.take()?;
-        if self.transactions[id.index()].read_only == Some(Safety::Deferred) {
-            return Some((id, self.start(id, running.statement)));
+        if self.transactions[id.index()].read_only == Some(SnapshotSafety::Deferred) {
+            return Some((id, self.execute_general(id, running.statement)));
         }
-        Some((id, self.proceed(id, *running)))
+        Some((id, self.run_statement(id, *running)))
     }
 
     #[must_use]
     pub fn is_open(&self, id: TransactionId) -> bool {
-        self.transactions.get(id.index()).is_some_and(|it| it.state == State::Active && !it.ended)
+        self.transactions
+            .get(id.index())
+            .is_some_and(|it| it.state == TxnState::Active && !it.ended)
     }
 
-    pub(super) fn state(&self, id: TransactionId) -> State {
+    pub(super) fn state(&self, id: TransactionId) -> TxnState {
         self.transactions[id.index()].state
     }
 
     pub(super) fn is_active(&self, id: TransactionId) -> bool {
-        self.state(id) == State::Active
+        self.state(id) == TxnState::Active
     }
 
-    pub(super) fn rules(&self, id: TransactionId) -> Rules {
+    pub(super) fn rules(&self, id: TransactionId) -> IsolationRules {
         self.transactions[id.index()].level.rules()
     }
 
-    pub(super) fn is_followed(&self, id: TransactionId) -> bool {
-        let own = &self.transactions[id.index()];
-        own.level == Level::Serializable && own.read_only != Some(Safety::Safe)
+    pub(super) fn is_ssi_tracked(&self, id: TransactionId) -> bool {
+        let txn = &self.transactions[id.index()];
+        txn.level == IsolationLevel::Serializable && txn.read_only != Some(SnapshotSafety::Safe)
     }
 
     /// Rolls back immediately, to the last savepoint where the level supports that. The client must
     /// still end the transaction or roll back to a savepoint.
-    pub(super) fn fail(&mut self, id: TransactionId, why: Failure) -> Step {
-        match why {
-            Failure::Updated(other) | Failure::Locked(other) | Failure::Died(other) => {
-                self.explain(id, other);
+    pub(super) fn fail(&mut self, id: TransactionId, failure: TxnError) -> StatementStatus {
+        match failure {
+            TxnError::ConcurrentUpdate(other) | TxnError::Locked(other) | TxnError::Died(other) => {
+                self.explain_conflict(id, other);
             }
-            Failure::Dependencies => self.explain_dependency(id),
+            TxnError::SerializationFailure => self.explain_dependency(id),
             _ => {}
         }
         let transaction = &mut self.transactions[id.index()];
         match transaction.savepoints.last().copied() {
-            Some(last) if !transaction.level.survives() => {
+            Some(last) if !transaction.level.survives_statement_error() => {
                 transaction.has_failed = true;
-                self.take_back(id, last);
+                self.roll_back_to(id, last);
             }
-            _ => self.undo(id),
+            _ => self.roll_back(id),
         }
-        Step::Failed(why)
+        StatementStatus::Failed(failure)
     }
 
     /// Blocks on `other`, which has held the row since version `since`, unless that would deadlock.
     pub(super) fn wait(
         &mut self,
         id: TransactionId,
-        mut running: Running,
+        mut running: ActiveStatement,
         (other, since): (TransactionId, VersionId),
-    ) -> Step {
-        if self.forbidden(id, &[other]).is_some() {
-            return self.prevent(id, running, other);
+    ) -> StatementStatus {
+        if self.forbidden_wait(id, &[other]).is_some() {
+            return self.abort_younger(id, running, other);
         }
         let mut next = Some(other);
         while let Some(waited_for) = next {
             if waited_for == id {
                 self.explain_deadlock(id, &[other]);
-                return self.fail(id, Failure::Deadlock);
+                return self.fail(id, TxnError::Deadlock);
             }
             let running = self.transactions[waited_for.index()].running.as_ref();
             next = running.and_then(|running| running.waits_for);
         }
         (running.waits_for, running.held_since) = (Some(other), since);
-        self.keep_waiting(id, running);
-        Step::Waits(other)
+        self.enqueue_waiter(id, running);
+        StatementStatus::Blocked(other)
     }
 
-    pub(super) fn keep_waiting(&mut self, id: TransactionId, running: Running) {
+    pub(super) fn enqueue_waiter(&mut self, id: TransactionId, running: ActiveStatement) {
         self.transactions[id.index()].running = Some(Box::new(running));
-        self.line.push(id);
+        self.wait_queue.push(id);
     }
 }

@@ -17,7 +17,7 @@
 /// An isolation level as one product implements it. The first three are PostgreSQL's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
-pub enum Level {
+pub enum IsolationLevel {
     /// One snapshot per statement.
     ReadCommitted = 0,
     /// Snapshot isolation; the first statement takes the snapshot.
@@ -81,20 +81,20 @@ pub enum Level {
 
 /// Which versions a plain read sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Sight {
-    Newest,
-    Statement,
+pub(super) enum ReadPolicy {
+    Uncommitted,
+    StatementSnapshot,
     /// One snapshot, taken by the first statement that needs it.
-    Transaction,
+    TransactionSnapshot,
     /// The latest versions, under shared locks.
-    Locked(Hold),
+    Locking(LockScope),
 }
 
 /// Extent and duration of a statement's locks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Hold {
+pub(super) enum LockScope {
     /// Released as soon as the row is read.
-    Moment,
+    Short,
     /// Matching rows stay locked until the transaction ends.
     Rows,
     /// All scanned rows and their gaps stay locked until the transaction ends.
@@ -102,102 +102,137 @@ pub(super) enum Hold {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Changes {
+pub(super) enum WritePolicy {
     /// Finds rows in the snapshot; uncommitted versions act as locks.
-    Seen,
+    Mvcc,
     /// Locks rows and updates their latest versions.
-    Locked(Hold),
+    Locking(LockScope),
     /// Finds rows in the snapshot and locks them; aborts after a concurrent update.
-    First,
+    FirstUpdaterWins,
     /// Keeps writes private and validates at commit.
-    Apart,
+    Optimistic,
     /// Finds all rows in the snapshot before writing any; aborts or restarts on conflict.
-    Ordered,
+    TimestampOrdered,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Rules {
-    pub(super) sight: Sight,
-    pub(super) changes: Changes,
+pub(super) struct IsolationRules {
+    pub(super) read_policy: ReadPolicy,
+    pub(super) write_policy: WritePolicy,
     /// Writers take an update lock before the exclusive lock, avoiding upgrade deadlocks.
-    pub(super) announces: bool,
+    pub(super) uses_update_locks: bool,
     /// The deadlock victim is the transaction with fewer writes and locks, not the last requester.
     /// Also enables queued lock upgrades and semi-consistent reads.
-    pub(super) spares: bool,
+    pub(super) innodb_locking: bool,
     /// The read set must be unchanged at commit.
-    pub(super) tracks: bool,
+    pub(super) validates_reads: bool,
     /// A lock conflict aborts the requester.
-    pub(super) yields: bool,
+    pub(super) no_wait: bool,
     /// Reads see later commits, but writing a row that those changed aborts.
-    pub(super) first_wins: bool,
+    pub(super) first_writer_wins: bool,
 }
 
-impl Level {
+impl IsolationLevel {
     #[must_use]
-    pub fn survives(self) -> bool {
+    pub fn survives_statement_error(self) -> bool {
         let rules = self.rules();
-        let leaves = matches!(rules.changes, Changes::Seen | Changes::Apart | Changes::Ordered);
-        !leaves && !rules.yields
+        let aborts_on_error = matches!(
+            rules.write_policy,
+            WritePolicy::Mvcc | WritePolicy::Optimistic | WritePolicy::TimestampOrdered
+        );
+        !aborts_on_error && !rules.no_wait
     }
 
-    pub(super) fn rules(self) -> Rules {
-        let (announces, spares, tracks, yields) = (false, false, false, false);
-        let by = |sight, changes| Rules {
-            sight,
-            changes,
-            announces,
-            spares,
-            tracks,
-            yields,
-            first_wins: false,
+    pub(super) fn rules(self) -> IsolationRules {
+        let (uses_update_locks, innodb_locking, validates_reads, no_wait) =
+            (false, false, false, false);
+        let base = |read_policy, write_policy| IsolationRules {
+            read_policy,
+            write_policy,
+            uses_update_locks,
+            innodb_locking,
+            validates_reads,
+            no_wait,
+            first_writer_wins: false,
         };
-        let memgraph =
-            |sight| Rules { yields: true, first_wins: true, ..by(sight, Changes::Ordered) };
-        let mysql = |sight, hold| Rules { spares: true, ..by(sight, Changes::Locked(hold)) };
-        let server = |sight, changes| Rules { announces: true, ..by(sight, changes) };
-        let rows = Changes::Locked(Hold::Rows);
+        let memgraph = |read_policy| IsolationRules {
+            no_wait: true,
+            first_writer_wins: true,
+            ..base(read_policy, WritePolicy::TimestampOrdered)
+        };
+        let mysql = |read_policy, scope| IsolationRules {
+            innodb_locking: true,
+            ..base(read_policy, WritePolicy::Locking(scope))
+        };
+        let sql_server = |read_policy, write_policy| IsolationRules {
+            uses_update_locks: true,
+            ..base(read_policy, write_policy)
+        };
+        let rows = WritePolicy::Locking(LockScope::Rows);
         match self {
-            Self::ReadCommitted => by(Sight::Statement, Changes::Seen),
-            Self::RepeatableRead | Self::Serializable => by(Sight::Transaction, Changes::Seen),
-            Self::LockedReadUncommitted => by(Sight::Newest, rows),
-            Self::LockedReadCommitted => by(Sight::Locked(Hold::Moment), rows),
-            Self::LockedRepeatableRead => by(Sight::Locked(Hold::Rows), rows),
-            Self::LockedSerializable => {
-                by(Sight::Locked(Hold::Ranges), Changes::Locked(Hold::Ranges))
+            Self::ReadCommitted => base(ReadPolicy::StatementSnapshot, WritePolicy::Mvcc),
+            Self::RepeatableRead | Self::Serializable => {
+                base(ReadPolicy::TransactionSnapshot, WritePolicy::Mvcc)
             }
-            Self::MySqlReadUncommitted => mysql(Sight::Newest, Hold::Rows),
-            Self::MySqlReadCommitted => mysql(Sight::Statement, Hold::Rows),
-            Self::MySqlRepeatableRead => mysql(Sight::Transaction, Hold::Ranges),
-            Self::MySqlSerializable => mysql(Sight::Locked(Hold::Ranges), Hold::Ranges),
-            Self::SqlServerReadUncommitted => server(Sight::Newest, rows),
-            Self::SqlServerReadCommitted => server(Sight::Locked(Hold::Moment), rows),
-            Self::SqlServerReadCommittedSnapshot => server(Sight::Statement, rows),
-            Self::SqlServerRepeatableRead => server(Sight::Locked(Hold::Rows), rows),
-            Self::SqlServerSnapshot => server(Sight::Transaction, Changes::First),
-            Self::OracleReadCommitted | Self::TiDbReadCommitted => by(Sight::Statement, rows),
-            Self::OracleSerializable => by(Sight::Transaction, Changes::First),
-            Self::TiDbRepeatableRead => by(Sight::Transaction, rows),
-            Self::TiDbOptimistic => by(Sight::Transaction, Changes::Apart),
-            Self::Optimistic => Rules { tracks: true, ..by(Sight::Transaction, Changes::Apart) },
-            Self::CockroachReadCommitted | Self::YugabyteReadCommitted => {
-                by(Sight::Statement, Changes::Ordered)
+            Self::LockedReadUncommitted => base(ReadPolicy::Uncommitted, rows),
+            Self::LockedReadCommitted => base(ReadPolicy::Locking(LockScope::Short), rows),
+            Self::LockedRepeatableRead => base(ReadPolicy::Locking(LockScope::Rows), rows),
+            Self::LockedSerializable => base(
+                ReadPolicy::Locking(LockScope::Ranges),
+                WritePolicy::Locking(LockScope::Ranges),
+            ),
+            Self::MySqlReadUncommitted => mysql(ReadPolicy::Uncommitted, LockScope::Rows),
+            Self::MySqlReadCommitted => mysql(ReadPolicy::StatementSnapshot, LockScope::Rows),
+            Self::MySqlRepeatableRead => mysql(ReadPolicy::TransactionSnapshot, LockScope::Ranges),
+            Self::MySqlSerializable => {
+                mysql(ReadPolicy::Locking(LockScope::Ranges), LockScope::Ranges)
             }
-            Self::CockroachRepeatableRead => by(Sight::Transaction, Changes::Ordered),
-            Self::CockroachSerializable => {
-                Rules { tracks: true, ..by(Sight::Transaction, Changes::Ordered) }
+            Self::SqlServerReadUncommitted => sql_server(ReadPolicy::Uncommitted, rows),
+            Self::SqlServerReadCommitted => sql_server(ReadPolicy::Locking(LockScope::Short), rows),
+            Self::SqlServerReadCommittedSnapshot => sql_server(ReadPolicy::StatementSnapshot, rows),
+            Self::SqlServerRepeatableRead => sql_server(ReadPolicy::Locking(LockScope::Rows), rows),
+            Self::SqlServerSnapshot => {
+                sql_server(ReadPolicy::TransactionSnapshot, WritePolicy::FirstUpdaterWins)
             }
-            Self::MemgraphReadUncommitted => memgraph(Sight::Newest),
-            Self::MemgraphReadCommitted => memgraph(Sight::Statement),
-            Self::YugabyteRepeatableRead | Self::MemgraphSnapshot => {
-                Rules { yields: true, ..by(Sight::Transaction, Changes::Ordered) }
+            Self::OracleReadCommitted | Self::TiDbReadCommitted => {
+                base(ReadPolicy::StatementSnapshot, rows)
             }
-            Self::YugabyteSerializable => Rules {
-                yields: true,
-                ..by(Sight::Locked(Hold::Ranges), Changes::Locked(Hold::Ranges))
+            Self::OracleSerializable => {
+                base(ReadPolicy::TransactionSnapshot, WritePolicy::FirstUpdaterWins)
+            }
+            Self::TiDbRepeatableRead => base(ReadPolicy::TransactionSnapshot, rows),
+            Self::TiDbOptimistic => base(ReadPolicy::TransactionSnapshot, WritePolicy::Optimistic),
+            Self::Optimistic => IsolationRules {
+                validates_reads: true,
+                ..base(ReadPolicy::TransactionSnapshot, WritePolicy::Optimistic)
             },
-            Self::SqlServerSerializable => {
-                server(Sight::Locked(Hold::Ranges), Changes::Locked(Hold::Ranges))
+            Self::CockroachReadCommitted | Self::YugabyteReadCommitted => {
+                base(ReadPolicy::StatementSnapshot, WritePolicy::TimestampOrdered)
             }
+            Self::CockroachRepeatableRead => {
+                base(ReadPolicy::TransactionSnapshot, WritePolicy::TimestampOrdered)
+            }
+            Self::CockroachSerializable => IsolationRules {
+                validates_reads: true,
+                ..base(ReadPolicy::TransactionSnapshot, WritePolicy::TimestampOrdered)
+            },
+            Self::MemgraphReadUncommitted => memgraph(ReadPolicy::Uncommitted),
+            Self::MemgraphReadCommitted => memgraph(ReadPolicy::StatementSnapshot),
+            Self::YugabyteRepeatableRead | Self::MemgraphSnapshot => IsolationRules {
+                no_wait: true,
+                ..base(ReadPolicy::TransactionSnapshot, WritePolicy::TimestampOrdered)
+            },
+            Self::YugabyteSerializable => IsolationRules {
+                no_wait: true,
+                ..base(
+                    ReadPolicy::Locking(LockScope::Ranges),
+                    WritePolicy::Locking(LockScope::Ranges),
+                )
+            },
+            Self::SqlServerSerializable => sql_server(
+                ReadPolicy::Locking(LockScope::Ranges),
+                WritePolicy::Locking(LockScope::Ranges),
+            ),
         }
     }
 }

@@ -21,42 +21,45 @@ extern crate std;
 
 mod access;
 mod bug;
-mod change;
-mod clash;
 mod clock;
-mod collect;
-mod conflict;
+mod commit;
+mod conflict_report;
 mod deadlock;
-mod ending;
 mod engine;
-mod holding;
+mod execute;
+mod fast_path;
+mod gc;
 mod level;
-mod lock;
+mod lock_info;
+mod lock_table;
 mod locking;
-mod ordering;
-mod quick;
 mod read_only;
 mod read_set;
 mod row;
-mod rows;
+mod row_store;
 mod savepoint;
-mod sight;
+mod ssi;
 mod statement;
-mod table;
+mod timestamp_ordering;
 mod transaction;
+mod txn_table;
+mod visibility;
 
-pub use access::{Access, Touch, VersionId};
+pub use access::{Access, AccessKind, VersionId};
 pub use bug::{Bug, Bugs};
-pub use clash::Clash;
 pub use clock::Timestamp;
-pub use deadlock::Deadlocks;
+pub use conflict_report::ConflictReport;
+pub use deadlock::DeadlockPolicy;
 pub use engine::Engine;
-pub use holding::Holding;
-pub use level::Level;
-pub use lock::{Mode, On};
-pub use read_only::ReadOnly;
-pub use savepoint::{Label, Point};
-pub use statement::{Answer, Busy, Change, Failure, Filter, Key, KeySet, Statement, Step, Value};
+pub use level::IsolationLevel;
+pub use lock_info::LockInfo;
+pub use lock_table::{LockMode, LockTarget};
+pub use read_only::ReadOnlyMode;
+pub use savepoint::{SavepointName, SavepointOp};
+pub use statement::{
+    Assignment, Filter, Key, KeySet, Statement, StatementOutput, StatementStatus, TxnError, Value,
+    WaitPolicy,
+};
 pub use transaction::TransactionId;
 
 #[cfg(test)]

@@ -1,41 +1,50 @@
 //! Lock-based execution: statements lock the rows they scan and act on the latest versions.
 
 use super::engine::Engine;
-use super::level::{Changes, Hold, Rules, Sight};
-use super::lock::{Mode, On};
+use super::level::{IsolationRules, LockScope, ReadPolicy, WritePolicy};
+use super::lock_table::{LockMode, LockTarget};
 use super::row::Version;
-use super::statement::read_by;
-use super::transaction::Running;
-use super::{Answer, Busy, Deadlocks, Failure, Filter, Key, Statement, Step, TransactionId, Value};
+use super::statement::read_filter;
+use super::transaction::ActiveStatement;
+use super::{
+    DeadlockPolicy, Filter, Key, Statement, StatementOutput, StatementStatus, TransactionId,
+    TxnError, Value, WaitPolicy,
+};
 use alloc::vec::Vec;
 
-enum Stop {
-    Waits(Vec<TransactionId>),
-    Fails(Failure),
-    Alone(Failure),
+enum Interruption {
+    Blocked(Vec<TransactionId>),
+    AbortTransaction(TxnError),
+    AbortStatement(TxnError),
 }
 
 /// Lock modes and scope of a statement: `scan_mode` to examine a row, `write_mode` to change a
 /// match.
 #[derive(Clone, Copy)]
-struct Plan {
-    rules: Rules,
-    look: Mode,
-    keep: Option<Mode>,
-    hold: Hold,
+struct LockPlan {
+    rules: IsolationRules,
+    scan_mode: LockMode,
+    write_mode: Option<LockMode>,
+    scope: LockScope,
 }
 
-impl Plan {
-    fn new(rules: Rules, statement: Statement) -> Self {
-        let change = if rules.announces { Mode::Announced } else { Mode::Exclusive };
-        let (look, keep, hold) = match (statement, rules.sight, rules.changes) {
-            (Statement::Read(_), Sight::Locked(hold), _) => (Mode::Shared, None, hold),
-            (Statement::Lock(..), _, Changes::Locked(hold)) => (change, None, hold),
-            (_, _, Changes::Locked(hold)) => (change, Some(Mode::Exclusive), hold),
-            (Statement::Lock(..), ..) => (change, None, Hold::Rows),
-            _ => (change, Some(Mode::Exclusive), Hold::Rows),
-        };
-        Self { rules, look, keep, hold }
+impl LockPlan {
+    fn new(rules: IsolationRules, statement: Statement) -> Self {
+        let intent_mode =
+            if rules.uses_update_locks { LockMode::Update } else { LockMode::Exclusive };
+        let (scan_mode, write_mode, scope) =
+            match (statement, rules.read_policy, rules.write_policy) {
+                (Statement::Read(_), ReadPolicy::Locking(scope), _) => {
+                    (LockMode::Shared, None, scope)
+                }
+                (Statement::Lock(..), _, WritePolicy::Locking(scope)) => (intent_mode, None, scope),
+                (_, _, WritePolicy::Locking(scope)) => {
+                    (intent_mode, Some(LockMode::Exclusive), scope)
+                }
+                (Statement::Lock(..), ..) => (intent_mode, None, LockScope::Rows),
+                _ => (intent_mode, Some(LockMode::Exclusive), LockScope::Rows),
+            };
+        Self { rules, scan_mode, write_mode, scope }
     }
 }
 
@@ -44,91 +53,109 @@ impl Engine {
     pub(super) fn takes_locks(&self, id: TransactionId, statement: Statement) -> bool {
         let rules = self.rules(id);
         match statement {
-            Statement::Read(_) => matches!(rules.sight, Sight::Locked(_)),
-            _ => matches!(rules.changes, Changes::Locked(_) | Changes::First),
+            Statement::Read(_) => matches!(rules.read_policy, ReadPolicy::Locking(_)),
+            _ => matches!(
+                rules.write_policy,
+                WritePolicy::Locking(_) | WritePolicy::FirstUpdaterWins
+            ),
         }
     }
 
     /// Starts or resumes a statement, locking rows in key order.
-    pub(super) fn lock_through(&mut self, id: TransactionId, mut running: Running) -> Step {
+    pub(super) fn execute_locking(
+        &mut self,
+        id: TransactionId,
+        mut running: ActiveStatement,
+    ) -> StatementStatus {
         // The awaited row is gone if its inserter rolled back.
-        let at = self.transactions[id.index()].at;
-        if !matches!(running.statement, Statement::Insert(..)) && !self.rows.contains_key(&(at, 0))
+        let current_key = self.transactions[id.index()].current_key;
+        if !matches!(running.statement, Statement::Insert(..))
+            && !self.rows.contains_key(&(current_key, 0))
         {
-            self.locks.give_up(id);
+            self.locks.cancel_waits(id);
         }
-        let done = match running.statement {
-            Statement::Insert(key, value) => self.add(id, (key, value), &mut running),
-            statement => match read_by(statement) {
-                Some(filter) => self.visit_all(id, filter, &mut running),
+        let result = match running.statement {
+            Statement::Insert(key, value) => self.insert_locking(id, (key, value), &mut running),
+            statement => match read_filter(statement) {
+                Some(filter) => self.scan_locking(id, filter, &mut running),
                 None => Ok(()),
             },
         };
-        match done {
-            Ok(()) => self.locks.give_up(id),
-            Err(Stop::Waits(others)) if self.rules(id).yields => {
-                self.locks.give_up(id);
-                return self.fail(id, Failure::Locked(others.first().copied().unwrap_or(id)));
+        match result {
+            Ok(()) => self.locks.cancel_waits(id),
+            Err(Interruption::Blocked(blockers)) if self.rules(id).no_wait => {
+                self.locks.cancel_waits(id);
+                return self.fail(id, TxnError::Locked(blockers.first().copied().unwrap_or(id)));
             }
-            Err(Stop::Waits(others)) => return self.wait_for_locks(id, running, &others),
-            Err(Stop::Alone(why)) if !self.transactions[id.index()].level.survives() => {
-                self.locks.give_up(id);
-                return self.fail(id, why);
+            Err(Interruption::Blocked(blockers)) => {
+                return self.wait_for_locks(id, running, &blockers);
             }
-            Err(Stop::Fails(why)) => return self.fail(id, why),
-            Err(Stop::Alone(why)) => {
-                if let Failure::Locked(other) = why {
-                    self.explain(id, other);
+            Err(Interruption::AbortStatement(failure))
+                if !self.transactions[id.index()].level.survives_statement_error() =>
+            {
+                self.locks.cancel_waits(id);
+                return self.fail(id, failure);
+            }
+            Err(Interruption::AbortTransaction(failure)) => return self.fail(id, failure),
+            Err(Interruption::AbortStatement(failure)) => {
+                if let TxnError::Locked(other) = failure {
+                    self.explain_conflict(id, other);
                 }
-                self.locks.give_up(id);
-                return Step::Failed(why);
+                self.locks.cancel_waits(id);
+                return StatementStatus::Failed(failure);
             }
         }
-        self.looked(id, &mut running);
-        Step::Done(match running.statement {
-            Statement::Read(_) | Statement::Lock(..) => Answer::Rows(running.found.into()),
-            _ => Answer::Changed(running.changed),
+        self.log_read(id, &mut running);
+        StatementStatus::Done(match running.statement {
+            Statement::Read(_) | Statement::Lock(..) => {
+                StatementOutput::Rows(running.result_rows.into())
+            }
+            _ => StatementOutput::Changed(running.affected_rows),
         })
     }
 
-    fn visit_all(
+    fn scan_locking(
         &mut self,
         id: TransactionId,
         filter: Filter,
-        running: &mut Running,
-    ) -> Result<(), Stop> {
-        let plan = Plan::new(self.rules(id), running.statement);
-        while let Some(key) = self.next(running.after, filter) {
-            self.transactions[id.index()].at = key;
-            self.visit(id, key, (filter, plan), running)?;
-            running.after = Some(key);
+        running: &mut ActiveStatement,
+    ) -> Result<(), Interruption> {
+        let plan = LockPlan::new(self.rules(id), running.statement);
+        while let Some(key) = self.next_key(running.cursor, filter) {
+            self.transactions[id.index()].current_key = key;
+            self.visit_row(id, key, (filter, plan), running)?;
+            running.cursor = Some(key);
         }
-        if plan.hold == Hold::Ranges && self.rules(id).changes != Changes::First {
-            self.lock_rest(id, filter, plan.look);
+        if plan.scope == LockScope::Ranges
+            && self.rules(id).write_policy != WritePolicy::FirstUpdaterWins
+        {
+            self.lock_remaining_gaps(id, filter, plan.scan_mode);
         }
         Ok(())
     }
 
     /// The next existing key after `after` that `filter` covers.
-    fn next(&self, after: Option<Key>, filter: Filter) -> Option<Key> {
+    fn next_key(&self, after: Option<Key>, filter: Filter) -> Option<Key> {
         let (first, last) = filter.bounds();
         let from = after.map_or(Some(first), |after| after.checked_add(1))?;
-        let keys = self.rows.from(&(from, 0)).map(|((key, _), _)| *key);
-        keys.take_while(|key| *key <= last).find(|key| filter.is_about(*key))
+        let keys = self.rows.iter_from(&(from, 0)).map(|((key, _), _)| *key);
+        keys.take_while(|key| *key <= last).find(|key| filter.covers_key(*key))
     }
 
     /// The gap containing `key`, or the gap before it if the row exists.
     fn gap(&self, key: Key) -> (Key, Key) {
-        let before = self.rows.before(&(key, 0)).map_or(Key::MIN, |((key, _), _)| *key);
-        let after = self.rows.from(&(key, 0)).next().map_or(Key::MAX, |((key, _), _)| *key);
+        let before = self.rows.last_before(&(key, 0)).map_or(Key::MIN, |((key, _), _)| *key);
+        let after = self.rows.iter_from(&(key, 0)).next().map_or(Key::MAX, |((key, _), _)| *key);
         (before, after)
     }
 
     /// Locks the gaps around missing keys, or the gap after the last row.
-    fn lock_rest(&mut self, id: TransactionId, filter: Filter, mode: Mode) {
+    fn lock_remaining_gaps(&mut self, id: TransactionId, filter: Filter, mode: LockMode) {
         let (mut gaps, keys): (Vec<(Key, Key)>, Vec<Key>) = match filter {
             Filter::Key(key) => (Vec::new(), Vec::from([key])),
-            Filter::Keys(these) => (Vec::new(), (0..64).filter(|key| these.has(*key)).collect()),
+            Filter::Keys(key_set) => {
+                (Vec::new(), (0..64).filter(|key| key_set.contains(*key)).collect())
+            }
             Filter::Range(..) => (Vec::new(), Vec::from([filter.bounds().1])),
             Filter::All | Filter::Value(_) | Filter::Multiple(_) => {
                 let last = self.rows.last().map_or(Key::MIN, |((key, _), _)| *key);
@@ -138,186 +165,206 @@ impl Engine {
         let missing = keys.into_iter().filter(|key| !self.rows.contains_key(&(*key, 0)));
         gaps.extend(missing.map(|key| self.gap(key)));
         for (low, high) in gaps {
-            self.locks.ask(id, (On::Gap(low, high), mode), false);
+            self.locks.acquire(id, (LockTarget::Gap(low, high), mode), false);
         }
     }
 
-    fn ask(&mut self, id: TransactionId, on: On, mode: Mode) -> Result<(), Stop> {
+    fn acquire_lock(
+        &mut self,
+        id: TransactionId,
+        target: LockTarget,
+        mode: LockMode,
+    ) -> Result<(), Interruption> {
         // YugabyteDB's weaker levels hold their rows without the lock table.
-        if let (On::Row(key), true) = (on, self.rules(id).yields)
-            && let Some((other, _)) = self.rows.get(&(key, 0)).and_then(|row| self.holder(id, row))
+        if let (LockTarget::Row(key), true) = (target, self.rules(id).no_wait)
+            && let Some((other, _)) =
+                self.rows.get(&(key, 0)).and_then(|row| self.lock_holder(id, row))
         {
-            return Err(Stop::Waits(Vec::from([other])));
+            return Err(Interruption::Blocked(Vec::from([other])));
         }
-        let others = self.locks.ask(id, (on, mode), self.rules(id).spares);
-        if others.is_empty() { Ok(()) } else { Err(Stop::Waits(others)) }
+        let blockers = self.locks.acquire(id, (target, mode), self.rules(id).innodb_locking);
+        if blockers.is_empty() { Ok(()) } else { Err(Interruption::Blocked(blockers)) }
     }
 
     /// The latest version, ignoring private writes of optimistic transactions.
-    fn current(&self, key: Key) -> Option<Version> {
-        let is_private = |by| self.is_active(by) && self.rules(by).changes == Changes::Apart;
-        self.rows.get(&(key, 0))?.versions.iter().rfind(|it| !is_private(it.by)).copied()
+    fn current_version(&self, key: Key) -> Option<Version> {
+        let is_private =
+            |by| self.is_active(by) && self.rules(by).write_policy == WritePolicy::Optimistic;
+        self.rows.get(&(key, 0))?.versions.iter().rfind(|it| !is_private(it.writer)).copied()
     }
 
-    fn visit(
+    fn visit_row(
         &mut self,
         id: TransactionId,
         key: Key,
-        (filter, plan): (Filter, Plan),
-        running: &mut Running,
-    ) -> Result<(), Stop> {
-        let (which, on) = ((key, 0), On::Row(key));
-        let fits = |value: Option<Value>| value.is_some_and(|value| filter.fits(key, value));
-        let first = plan.rules.changes == Changes::First;
+        (filter, plan): (Filter, LockPlan),
+        running: &mut ActiveStatement,
+    ) -> Result<(), Interruption> {
+        let (row_id, target) = ((key, 0), LockTarget::Row(key));
+        let matches = |value: Option<Value>| value.is_some_and(|value| filter.matches(key, value));
+        let first_updater_wins = plan.rules.write_policy == WritePolicy::FirstUpdaterWins;
         // Snapshot writers visit only rows that match in their snapshot.
-        let seen = self.rows.get(&which).and_then(|row| self.seen(id, row));
-        if first && !fits(seen.and_then(|version| version.value)) {
+        let visible = self.rows.get(&row_id).and_then(|row| self.visible_version(id, row));
+        if first_updater_wins && !matches(visible.and_then(|version| version.value)) {
             return Ok(());
         }
-        let had = self.locks.holds(id, on, plan.look);
-        if let Err(stop) = self.ask(id, on, plan.look) {
-            let Stop::Waits(others) = stop else { return Err(stop) };
-            let committed = self.rows.get(&which).and_then(|row| self.committed(row));
-            let passes = match running.statement {
+        let already_held = self.locks.holds(id, target, plan.scan_mode);
+        if let Err(stop) = self.acquire_lock(id, target, plan.scan_mode) {
+            let Interruption::Blocked(blockers) = stop else { return Err(stop) };
+            let committed = self.rows.get(&row_id).and_then(|row| self.latest_committed(row));
+            let skip_row = match running.statement {
                 // InnoDB's semi-consistent read: without gap locks, skip a locked row whose
                 // committed version does not match.
                 Statement::Update(..) => {
-                    plan.rules.spares
-                        && plan.hold < Hold::Ranges
-                        && !filter.names_keys()
-                        && !fits(committed.and_then(|version| version.value))
+                    plan.rules.innodb_locking
+                        && plan.scope < LockScope::Ranges
+                        && !filter.is_point_lookup()
+                        && !matches(committed.and_then(|version| version.value))
                 }
-                Statement::Lock(_, Busy::Skip) => true,
-                Statement::Lock(_, Busy::NoWait) => {
-                    return Err(Stop::Alone(Failure::Locked(others[0])));
+                Statement::Lock(_, WaitPolicy::Skip) => true,
+                Statement::Lock(_, WaitPolicy::NoWait) => {
+                    return Err(Interruption::AbortStatement(TxnError::Locked(blockers[0])));
                 }
                 _ => false,
             };
-            if !passes {
-                return Err(Stop::Waits(others));
+            if !skip_row {
+                return Err(Interruption::Blocked(blockers));
             }
-            self.locks.give_up(id);
-            running.saw(which, committed.map(|version| version.place));
+            self.locks.cancel_waits(id);
+            running.record_read(row_id, committed.map(|version| version.id));
             return Ok(());
         }
-        if plan.hold == Hold::Ranges && !filter.names_keys() {
+        if plan.scope == LockScope::Ranges && !filter.is_point_lookup() {
             let (before, _) = self.gap(key);
-            self.locks.ask(id, (On::Gap(before, key), plan.look), false);
+            self.locks.acquire(id, (LockTarget::Gap(before, key), plan.scan_mode), false);
         }
-        let Some(newest) = self.current(key) else {
-            if !had {
-                self.locks.release(id, on, plan.look);
+        let Some(newest) = self.current_version(key) else {
+            if !already_held {
+                self.locks.release(id, target, plan.scan_mode);
             }
             return Ok(());
         };
-        if first && newest.by != id && Some(newest.place) != seen.map(|version| version.place) {
-            return Err(Stop::Fails(Failure::Updated(newest.by)));
+        if first_updater_wins
+            && newest.writer != id
+            && Some(newest.id) != visible.map(|version| version.id)
+        {
+            return Err(Interruption::AbortTransaction(TxnError::ConcurrentUpdate(newest.writer)));
         }
-        running.saw(which, Some(newest.place));
-        let (is_kept, value) = (fits(newest.value), newest.value);
-        if let (true, Some(value)) = (is_kept, value) {
-            if let Some(mode) = plan.keep {
-                self.ask(id, on, mode)?;
+        running.record_read(row_id, Some(newest.id));
+        let (is_match, value) = (matches(newest.value), newest.value);
+        if let (true, Some(value)) = (is_match, value) {
+            if let Some(mode) = plan.write_mode {
+                self.acquire_lock(id, target, mode)?;
             }
             let new = match running.statement {
-                Statement::Update(_, change) => Some(change.of(value)),
+                Statement::Update(_, change) => Some(change.apply(value)),
                 Statement::Delete(_) => None,
                 _ => {
-                    running.found.push((key, value));
-                    if plan.hold == Hold::Moment && !had {
-                        self.locks.release(id, on, plan.look);
+                    running.result_rows.push((key, value));
+                    if plan.scope == LockScope::Short && !already_held {
+                        self.locks.release(id, target, plan.scan_mode);
                     }
                     return Ok(());
                 }
             };
-            running.changed += 1;
-            return self.write(id, which, (Some(value), new)).map_err(Stop::Fails);
+            running.affected_rows += 1;
+            return self
+                .write(id, row_id, (Some(value), new))
+                .map_err(Interruption::AbortTransaction);
         }
-        if plan.hold < Hold::Ranges && !had {
-            self.locks.release(id, on, plan.look);
+        if plan.scope < LockScope::Ranges && !already_held {
+            self.locks.release(id, target, plan.scan_mode);
         }
         Ok(())
     }
 
     /// Inserts after acquiring the insert-intention and row locks.
-    fn add(
+    fn insert_locking(
         &mut self,
         id: TransactionId,
         (key, value): (Key, Value),
-        running: &mut Running,
-    ) -> Result<(), Stop> {
-        let (on, new) = (On::Row(key), On::New(key));
-        let had = self.locks.holds(id, on, Mode::Exclusive);
-        self.ask(id, new, Mode::Exclusive)?;
-        self.locks.release(id, new, Mode::Exclusive);
-        self.ask(id, on, Mode::Exclusive)?;
-        let newest = self.current(key);
-        running.saw((key, 0), newest.map(|version| version.place));
-        if let Some(newest) = newest.filter(|newest| newest.by != id)
-            && self.rules(id).changes == Changes::First
-            && self.rows.get(&(key, 0)).and_then(|row| self.seen(id, row)).map(|it| it.place)
-                != Some(newest.place)
+        running: &mut ActiveStatement,
+    ) -> Result<(), Interruption> {
+        let (target, new) = (LockTarget::Row(key), LockTarget::InsertIntention(key));
+        let already_held = self.locks.holds(id, target, LockMode::Exclusive);
+        self.acquire_lock(id, new, LockMode::Exclusive)?;
+        self.locks.release(id, new, LockMode::Exclusive);
+        self.acquire_lock(id, target, LockMode::Exclusive)?;
+        let newest = self.current_version(key);
+        running.record_read((key, 0), newest.map(|version| version.id));
+        if let Some(newest) = newest.filter(|newest| newest.writer != id)
+            && self.rules(id).write_policy == WritePolicy::FirstUpdaterWins
+            && self
+                .rows
+                .get(&(key, 0))
+                .and_then(|row| self.visible_version(id, row))
+                .map(|it| it.id)
+                != Some(newest.id)
         {
-            return Err(Stop::Fails(Failure::Updated(newest.by)));
+            return Err(Interruption::AbortTransaction(TxnError::ConcurrentUpdate(newest.writer)));
         }
         if newest.is_some_and(|version| version.value.is_some()) {
             // A duplicate-key error reveals the row, so it is locked like a read.
-            let keeps = matches!(self.rules(id).sight, Sight::Locked(Hold::Rows | Hold::Ranges));
-            match (had, keeps) {
+            let holds_read_locks = matches!(
+                self.rules(id).read_policy,
+                ReadPolicy::Locking(LockScope::Rows | LockScope::Ranges)
+            );
+            match (already_held, holds_read_locks) {
                 (true, _) => {}
-                (false, true) => self.locks.share(id, on),
-                (false, false) => self.locks.release(id, on, Mode::Exclusive),
+                (false, true) => self.locks.downgrade(id, target),
+                (false, false) => self.locks.release(id, target, LockMode::Exclusive),
             }
-            return Err(Stop::Alone(Failure::Exists));
+            return Err(Interruption::AbortStatement(TxnError::Exists));
         }
-        running.changed = 1;
-        self.write(id, (key, 0), (None, Some(value))).map_err(Stop::Fails)
+        running.affected_rows = 1;
+        self.write(id, (key, 0), (None, Some(value))).map_err(Interruption::AbortTransaction)
     }
 
     /// Blocks, or aborts a victim if waiting would deadlock.
     fn wait_for_locks(
         &mut self,
         id: TransactionId,
-        mut running: Running,
-        others: &[TransactionId],
-    ) -> Step {
-        if let Some(other) = self.forbidden(id, others) {
-            return self.prevent(id, running, other);
+        mut running: ActiveStatement,
+        blockers: &[TransactionId],
+    ) -> StatementStatus {
+        if let Some(other) = self.forbidden_wait(id, blockers) {
+            return self.abort_younger(id, running, other);
         }
-        let circle = if self.deadlocks == Deadlocks::Detect { self.circle(id) } else { None };
-        let Some(last) = circle else {
-            let other = others.first().copied().unwrap_or(id);
+        let cycle =
+            if self.deadlock_policy == DeadlockPolicy::Detect { self.find_cycle(id) } else { None };
+        let Some(last) = cycle else {
+            let other = blockers.first().copied().unwrap_or(id);
             running.waits_for = Some(other);
-            self.keep_waiting(id, running);
-            return Step::Waits(other);
+            self.enqueue_waiter(id, running);
+            return StatementStatus::Blocked(other);
         };
-        let weight = |of: TransactionId| {
-            let writes = |it: &&Version| it.by == of;
+        let weight = |txn: TransactionId| {
+            let writes = |it: &&Version| it.writer == txn;
             let versions = self.rows.iter().flat_map(|(_, row)| &row.versions);
-            versions.filter(writes).count() + self.locks.weight(of)
+            versions.filter(writes).count() + self.locks.weight(txn)
         };
-        if !self.rules(id).spares || weight(last) >= weight(id) {
-            self.explain_deadlock(id, others);
-            return self.fail(id, Failure::Deadlock);
+        if !self.rules(id).innodb_locking || weight(last) >= weight(id) {
+            self.explain_deadlock(id, blockers);
+            return self.fail(id, TxnError::Deadlock);
         }
         self.explain_deadlock(last, &[id]);
-        self.undo(last);
-        self.failed.push((last, Failure::Deadlock));
-        self.proceed(id, running)
+        self.roll_back(last);
+        self.aborted_waiters.push((last, TxnError::Deadlock));
+        self.run_statement(id, running)
     }
 
     /// Searches the wait-for graph for a cycle through `id` and returns the member that waits for
     /// `id`.
-    fn circle(&self, id: TransactionId) -> Option<TransactionId> {
-        let (mut known, mut left) = (Vec::from([id]), Vec::from([id]));
-        while let Some(next) = left.pop() {
+    fn find_cycle(&self, id: TransactionId) -> Option<TransactionId> {
+        let (mut visited, mut stack) = (Vec::from([id]), Vec::from([id]));
+        while let Some(next) = stack.pop() {
             for other in self.locks.waits_for(next) {
                 if other == id {
                     return Some(next);
                 }
-                if !known.contains(&other) {
-                    known.push(other);
-                    left.push(other);
+                if !visited.contains(&other) {
+                    visited.push(other);
+                    stack.push(other);
                 }
             }
         }

@@ -6,13 +6,13 @@
 //! 4.2).
 
 use super::engine::Engine;
-use super::level::Sight;
-use super::transaction::{Running, State};
-use super::{Failure, Level, Statement, Step, Timestamp, TransactionId};
+use super::level::ReadPolicy;
+use super::transaction::{ActiveStatement, TxnState};
+use super::{IsolationLevel, Statement, StatementStatus, Timestamp, TransactionId, TxnError};
 
 /// Which snapshot a read-only transaction takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReadOnly {
+pub enum ReadOnlyMode {
     /// The level's usual snapshot.
     Now,
     /// Under SSI, waits for a safe snapshot.
@@ -21,7 +21,7 @@ pub enum ReadOnly {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Safety {
+pub(super) enum SnapshotSafety {
     /// Not known to be safe; reads are tracked.
     Tracked,
     /// Not known to be safe; reads wait.
@@ -32,70 +32,82 @@ pub(super) enum Safety {
 impl Engine {
     pub fn begin_read_only(
         &mut self,
-        level: Level,
-        how: ReadOnly,
-    ) -> Result<TransactionId, Failure> {
-        let (level, snapshot) = match how {
-            ReadOnly::AsOf(Timestamp(at)) if at < self.collected || at > self.commits => {
-                return Err(Failure::NoSnapshot);
+        level: IsolationLevel,
+        mode: ReadOnlyMode,
+    ) -> Result<TransactionId, TxnError> {
+        let (level, snapshot) = match mode {
+            ReadOnlyMode::AsOf(Timestamp(ts))
+                if ts < self.gc_watermark || ts > self.last_commit_ts =>
+            {
+                return Err(TxnError::NoSnapshot);
             }
-            ReadOnly::AsOf(Timestamp(at)) if level == Level::CockroachReadCommitted => {
-                (Level::CockroachRepeatableRead, Some(at))
+            ReadOnlyMode::AsOf(Timestamp(ts))
+                if level == IsolationLevel::CockroachReadCommitted =>
+            {
+                (IsolationLevel::CockroachRepeatableRead, Some(ts))
             }
             // Historical reads take no locks and share one snapshot.
-            ReadOnly::AsOf(Timestamp(at)) => {
-                let keeps = level.rules().sight == Sight::Transaction;
-                (if keeps { level } else { Level::RepeatableRead }, Some(at))
+            ReadOnlyMode::AsOf(Timestamp(ts)) => {
+                let has_stable_snapshot =
+                    level.rules().read_policy == ReadPolicy::TransactionSnapshot;
+                (if has_stable_snapshot { level } else { IsolationLevel::RepeatableRead }, Some(ts))
             }
-            ReadOnly::Now | ReadOnly::Deferrable => (level, None),
+            ReadOnlyMode::Now | ReadOnlyMode::Deferrable => (level, None),
         };
         let id = self.begin(level);
-        let defers = how == ReadOnly::Deferrable && level == Level::Serializable;
-        let own = &mut self.transactions[id.index()];
-        own.snapshot = snapshot;
-        own.read_only = Some(if defers { Safety::Deferred } else { Safety::Tracked });
+        let defers = mode == ReadOnlyMode::Deferrable && level == IsolationLevel::Serializable;
+        let txn = &mut self.transactions[id.index()];
+        txn.snapshot = snapshot;
+        txn.read_only =
+            Some(if defers { SnapshotSafety::Deferred } else { SnapshotSafety::Tracked });
         Ok(id)
     }
 
     /// Rejects or defers a statement. Returns `None` if it may run.
-    pub(super) fn admit(&mut self, id: TransactionId, statement: Statement) -> Option<Step> {
+    pub(super) fn admit_read_only(
+        &mut self,
+        id: TransactionId,
+        statement: Statement,
+    ) -> Option<StatementStatus> {
         if !matches!(statement, Statement::Read(_)) {
-            return Some(self.fail(id, Failure::ReadOnly));
+            return Some(self.fail(id, TxnError::ReadOnly));
         }
-        if !self.is_followed(id) {
+        if !self.is_ssi_tracked(id) {
             return None;
         }
-        let defers = self.transactions[id.index()].read_only == Some(Safety::Deferred);
+        let defers = self.transactions[id.index()].read_only == Some(SnapshotSafety::Deferred);
         let mut snapshot = self.transactions[id.index()].snapshot?;
         if self.is_unsafe(snapshot) {
             if !defers {
                 return None;
             }
-            snapshot = self.commits;
+            snapshot = self.last_commit_ts;
             self.transactions[id.index()].snapshot = Some(snapshot);
         }
         // A writer that sees all of this snapshot cannot have missed a commit in it.
-        let open = self.transactions.all().find(|(_, it)| {
-            let may_write = it.level == Level::Serializable && it.read_only.is_none();
-            may_write && it.state == State::Active && it.snapshot.is_some_and(|at| at < snapshot)
+        let open = self.transactions.entries().find(|(_, it)| {
+            let may_write = it.level == IsolationLevel::Serializable && it.read_only.is_none();
+            may_write && it.state == TxnState::Active && it.snapshot.is_some_and(|ts| ts < snapshot)
         });
         let Some((writer, _)) = open else {
-            self.transactions[id.index()].read_only = Some(Safety::Safe);
+            self.transactions[id.index()].read_only = Some(SnapshotSafety::Safe);
             return None;
         };
         defers.then(|| {
-            self.keep_waiting(id, Running { waits_for: Some(writer), ..Running::new(statement) });
-            Step::Waits(writer)
+            self.enqueue_waiter(
+                id,
+                ActiveStatement { waits_for: Some(writer), ..ActiveStatement::new(statement) },
+            );
+            StatementStatus::Blocked(writer)
         })
     }
 
     /// Whether a writer committed after `snapshot` with an rw-antidependency on a commit inside it.
     fn is_unsafe(&self, snapshot: u64) -> bool {
-        let is_in =
-            |id: &TransactionId| matches!(self.state(*id), State::Committed(at) if at <= snapshot);
-        self.transactions.all().any(|(id, it)| {
-            let is_later = matches!(it.state, State::Committed(at) if at > snapshot);
-            is_later && it.wrote && self.conflicts.writers(id).iter().any(is_in)
+        let is_in_snapshot = |id: &TransactionId| matches!(self.state(*id), TxnState::Committed(ts) if ts <= snapshot);
+        self.transactions.entries().any(|(id, it)| {
+            let is_later = matches!(it.state, TxnState::Committed(ts) if ts > snapshot);
+            is_later && it.wrote && self.ssi.writers(id).iter().any(is_in_snapshot)
         })
     }
 }

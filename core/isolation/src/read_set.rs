@@ -8,107 +8,108 @@ use super::{Filter, Key, TransactionId, Value};
 use alloc::vec::Vec;
 
 /// Log2 of the number of hash buckets. `PREDICATE_BUCKET` follows them.
-const BITS: u32 = 10;
-const WIDE: usize = 1 << BITS;
+const BUCKET_BITS: u32 = 10;
+const PREDICATE_BUCKET: usize = 1 << BUCKET_BITS;
 
 #[derive(Clone, Copy, Debug)]
-struct Read {
+struct TrackedRead {
     filter: Filter,
-    by: TransactionId,
+    txn: TransactionId,
     /// Sequence number of the previous read in the bucket.
-    before: u64,
+    previous: u64,
 }
 
 /// Reads by sequence number, starting at 1.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReadSet {
-    reads: Vec<Read>,
-    forgotten: u64,
+    reads: Vec<TrackedRead>,
+    pruned: u64,
     /// The number of the newest read in each chain; empty until something is read.
     heads: Vec<u64>,
     /// The number of the newest read that is not of a single key.
-    last_search: u64,
+    last_predicate_read: u64,
 }
 
-fn chain(of: i64) -> usize {
-    ((of as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - BITS)) as usize
+fn bucket_of(value: i64) -> usize {
+    ((value as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - BUCKET_BITS)) as usize
 }
 
 impl ReadSet {
     /// How many reads were ever added.
     pub(super) fn count(&self) -> u64 {
-        self.forgotten + self.reads.len() as u64
+        self.pruned + self.reads.len() as u64
     }
 
     #[inline]
-    fn chained(&self, at: usize) -> impl Iterator<Item = &Read> {
-        let mut next = self.heads.get(at).copied().unwrap_or(0);
+    fn bucket_reads(&self, bucket: usize) -> impl Iterator<Item = &TrackedRead> {
+        let mut next = self.heads.get(bucket).copied().unwrap_or(0);
         core::iter::from_fn(move || {
-            let read = self.reads.get(next.checked_sub(self.forgotten + 1)? as usize)?;
-            next = read.before;
+            let read = self.reads.get(next.checked_sub(self.pruned + 1)? as usize)?;
+            next = read.previous;
             Some(read)
         })
     }
 
     #[inline(always)]
-    pub(super) fn add(&mut self, by: TransactionId, filter: Filter) {
+    pub(super) fn add(&mut self, txn: TransactionId, filter: Filter) {
         if self.heads.is_empty() {
-            self.heads.resize(WIDE + 1, 0);
+            self.heads.resize(PREDICATE_BUCKET + 1, 0);
         }
-        let number = self.count() + 1;
-        let (at, last_search) = match filter {
-            Filter::Key(key) => (chain(key), self.last_search),
-            Filter::Value(value) => (chain(!value), number),
+        let sequence = self.count() + 1;
+        let (bucket, last_predicate_read) = match filter {
+            Filter::Key(key) => (bucket_of(key), self.last_predicate_read),
+            Filter::Value(value) => (bucket_of(!value), sequence),
             Filter::All | Filter::Keys(_) | Filter::Range(..) | Filter::Multiple(_) => {
-                (WIDE, number)
+                (PREDICATE_BUCKET, sequence)
             }
         };
-        self.last_search = last_search;
-        let before = core::mem::replace(&mut self.heads[at], number);
-        self.reads.push(Read { filter, by, before });
+        self.last_predicate_read = last_predicate_read;
+        let previous = core::mem::replace(&mut self.heads[bucket], sequence);
+        self.reads.push(TrackedRead { filter, txn, previous });
     }
 
     /// Conservative check that no other transaction has read `key`.
     #[inline(always)]
-    pub(super) fn is_alone(&self, id: TransactionId, key: Key) -> bool {
-        self.last_search <= self.forgotten && self.chained(chain(key)).all(|read| read.by == id)
+    pub(super) fn is_sole_reader(&self, id: TransactionId, key: Key) -> bool {
+        self.last_predicate_read <= self.pruned
+            && self.bucket_reads(bucket_of(key)).all(|read| read.txn == id)
     }
 
     /// Visits each transaction whose read matches the old or new value, possibly more than once.
     #[inline]
-    pub(super) fn readers(
+    pub(super) fn for_each_reader(
         &self,
         key: Key,
         values: [Option<Value>; 2],
-        mut found: impl FnMut(TransactionId),
+        mut visit: impl FnMut(TransactionId),
     ) {
-        for read in self.chained(chain(key)) {
+        for read in self.bucket_reads(bucket_of(key)) {
             if read.filter == Filter::Key(key) {
-                found(read.by);
+                visit(read.txn);
             }
         }
-        if self.last_search <= self.forgotten {
+        if self.last_predicate_read <= self.pruned {
             return;
         }
         for value in values {
             let Some(value) = value else { continue };
-            for read in self.chained(chain(!value)) {
+            for read in self.bucket_reads(bucket_of(!value)) {
                 if read.filter == Filter::Value(value) {
-                    found(read.by);
+                    visit(read.txn);
                 }
             }
-            for read in self.chained(WIDE) {
-                if read.filter.fits(key, value) {
-                    found(read.by);
+            for read in self.bucket_reads(PREDICATE_BUCKET) {
+                if read.filter.matches(key, value) {
+                    visit(read.txn);
                 }
             }
         }
     }
 
     /// Truncates the log up to the first read of a retained transaction.
-    pub(super) fn forget(&mut self, first: TransactionId) {
-        let gone = self.reads.iter().take_while(|read| read.by < first).count();
-        self.reads.drain(..gone);
-        self.forgotten += gone as u64;
+    pub(super) fn prune(&mut self, first: TransactionId) {
+        let count = self.reads.iter().take_while(|read| read.txn < first).count();
+        self.reads.drain(..count);
+        self.pruned += count as u64;
     }
 }

@@ -8,9 +8,9 @@ use smallvec::SmallVec;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Version {
     pub(super) value: Option<Value>,
-    pub(super) by: TransactionId,
+    pub(super) writer: TransactionId,
     /// Also determines scan order, like a tuple's position in a heap.
-    pub(super) place: VersionId,
+    pub(super) id: VersionId,
 }
 
 /// Key and incarnation. Re-inserting a deleted key creates a new row, so an old snapshot may see
@@ -22,5 +22,5 @@ pub(super) struct Row {
     /// Oldest first. Most rows have at most two, stored inline.
     pub(super) versions: SmallVec<[Version; 2]>,
     /// Holder of a lock taken without a write, and the version counter at that time.
-    pub(super) held: Option<(TransactionId, VersionId)>,
+    pub(super) locked_by: Option<(TransactionId, VersionId)>,
 }

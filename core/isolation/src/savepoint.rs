@@ -6,100 +6,108 @@
 //!
 //! Locks in the lock table are held until the transaction ends, as in InnoDB.
 
-use super::access::{Touch, VersionId};
+use super::access::{AccessKind, VersionId};
 use super::engine::Engine;
-use super::transaction::State;
-use super::{Answer, Failure, Step, TransactionId};
+use super::transaction::TxnState;
+use super::{StatementOutput, StatementStatus, TransactionId, TxnError};
 use alloc::vec::Vec;
 
-pub type Label = u32;
+pub type SavepointName = u32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Point {
+pub enum SavepointOp {
     /// Shadows an older savepoint of the same name.
-    Set(Label),
+    Set(SavepointName),
     /// Undoes later work and drops later savepoints.
-    Back(Label),
+    RollbackTo(SavepointName),
     /// Drops this and later savepoints, keeping their work.
-    Release(Label),
+    Release(SavepointName),
 }
 
 /// Versions and row locks numbered `start_version` or higher came after the savepoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Savepoint {
-    label: Label,
-    at: VersionId,
+    name: SavepointName,
+    start_version: VersionId,
 }
 
 impl Engine {
-    pub fn mark(&mut self, id: TransactionId, point: Point) -> Step {
+    pub fn savepoint(&mut self, id: TransactionId, op: SavepointOp) -> StatementStatus {
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
-            return Step::Failed(Failure::Busy);
+            return StatementStatus::Failed(TxnError::Busy);
         };
         if transaction.ended || transaction.running.is_some() {
-            return Step::Failed(Failure::Busy);
+            return StatementStatus::Failed(TxnError::Busy);
         }
-        if let Some(why) = transaction.untold.take() {
-            return Step::Failed(why);
+        if let Some(failure) = transaction.pending_failure.take() {
+            return StatementStatus::Failed(failure);
         }
-        let is_over = transaction.state != State::Active;
-        let known = |label| transaction.savepoints.iter().rposition(|it| it.label == label);
-        match point {
-            Point::Set(_) | Point::Release(_) if is_over || transaction.has_failed => {
-                return Step::Failed(Failure::Aborted);
+        let is_finished = transaction.state != TxnState::Active;
+        let find = |name| transaction.savepoints.iter().rposition(|it| it.name == name);
+        match op {
+            SavepointOp::Set(_) | SavepointOp::Release(_)
+                if is_finished || transaction.has_failed =>
+            {
+                return StatementStatus::Failed(TxnError::Aborted);
             }
-            Point::Set(label) => {
-                self.places += 1;
-                transaction.savepoints.push(Savepoint { label, at: self.places });
+            SavepointOp::Set(name) => {
+                self.last_version_id += 1;
+                transaction
+                    .savepoints
+                    .push(Savepoint { name, start_version: self.last_version_id });
             }
-            Point::Release(label) => match known(label) {
-                Some(at) => transaction.savepoints.truncate(at),
-                None => return self.fail(id, Failure::NoSavepoint),
+            SavepointOp::Release(name) => match find(name) {
+                Some(index) => transaction.savepoints.truncate(index),
+                None => return self.fail(id, TxnError::NoSavepoint),
             },
-            Point::Back(label) => match known(label).filter(|_| !is_over) {
-                Some(at) => {
-                    let savepoint = transaction.savepoints[at];
-                    transaction.savepoints.truncate(at + 1);
+            SavepointOp::RollbackTo(name) => match find(name).filter(|_| !is_finished) {
+                Some(index) => {
+                    let savepoint = transaction.savepoints[index];
+                    transaction.savepoints.truncate(index + 1);
                     transaction.has_failed = false;
-                    self.take_back(id, savepoint);
+                    self.roll_back_to(id, savepoint);
                 }
-                None if is_over || transaction.has_failed => {
-                    return Step::Failed(Failure::NoSavepoint);
+                None if is_finished || transaction.has_failed => {
+                    return StatementStatus::Failed(TxnError::NoSavepoint);
                 }
-                None => return self.fail(id, Failure::NoSavepoint),
+                None => return self.fail(id, TxnError::NoSavepoint),
             },
         }
-        Step::Done(Answer::Marked)
+        StatementStatus::Done(StatementOutput::Savepoint)
     }
 
     /// Discards versions and row locks newer than the savepoint and unblocks their waiters.
-    pub(super) fn take_back(&mut self, id: TransactionId, Savepoint { at, .. }: Savepoint) {
-        let mut gone = Vec::new();
-        for which in self.transactions[id.index()].touched.clone() {
-            let is_empty = self.rows.change(&which, |row| {
+    pub(super) fn roll_back_to(
+        &mut self,
+        id: TransactionId,
+        Savepoint { start_version: at, .. }: Savepoint,
+    ) {
+        let mut undone = Vec::new();
+        for row_id in self.transactions[id.index()].touched.clone() {
+            let is_empty = self.rows.update(&row_id, |row| {
                 row.versions.retain(|version| {
-                    let stays = version.by != id || version.place < at;
-                    if !stays {
-                        gone.push((which.0, version.place));
+                    let keep = version.writer != id || version.id < at;
+                    if !keep {
+                        undone.push((row_id.0, version.id));
                     }
-                    stays
+                    keep
                 });
-                row.held = row.held.filter(|(by, since)| *by != id || *since < at);
+                row.locked_by = row.locked_by.filter(|(by, since)| *by != id || *since < at);
                 row.versions.is_empty()
             });
             if is_empty == Some(true) {
-                self.rows.remove(&which);
+                self.rows.remove(&row_id);
             }
         }
-        for (key, place) in gone {
-            self.log.add(id, Touch::TookBack(key, place));
+        for (key, version_id) in undone {
+            self.access_log.record(id, AccessKind::Undo(key, version_id));
         }
-        for waiting in self.line.clone() {
+        for waiting in self.wait_queue.clone() {
             if let Some(running) = &mut self.transactions[waiting.index()].running
                 && running.waits_for == Some(id)
                 && running.held_since >= at
             {
-                running.is_free = true;
+                running.lock_released = true;
             }
         }
     }

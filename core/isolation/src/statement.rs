@@ -15,12 +15,12 @@ pub struct KeySet(u64);
 impl KeySet {
     /// Adds `key`, ignoring keys out of range.
     #[must_use]
-    pub fn and(self, key: Key) -> Self {
+    pub fn with(self, key: Key) -> Self {
         Self(self.0 | Self::bit(key))
     }
 
     #[must_use]
-    pub fn has(self, key: Key) -> bool {
+    pub fn contains(self, key: Key) -> bool {
         self.0 & Self::bit(key) != 0
     }
 
@@ -45,11 +45,11 @@ pub enum Filter {
 impl Filter {
     /// Whether a row with this key could match, whatever its value.
     #[must_use]
-    pub fn is_about(self, key: Key) -> bool {
+    pub fn covers_key(self, key: Key) -> bool {
         match self {
             Self::All | Self::Value(_) | Self::Multiple(_) => true,
             Self::Key(wanted) => key == wanted,
-            Self::Keys(these) => these.has(key),
+            Self::Keys(keys) => keys.contains(key),
             Self::Range(first, count) => first <= key && key.abs_diff(first) < u64::from(count),
         }
     }
@@ -65,36 +65,36 @@ impl Filter {
     }
 
     #[must_use]
-    pub fn names_keys(self) -> bool {
+    pub fn is_point_lookup(self) -> bool {
         matches!(self, Self::Key(_) | Self::Keys(_))
     }
 
     #[must_use]
-    pub fn fits(self, key: Key, value: Value) -> bool {
+    pub fn matches(self, key: Key, value: Value) -> bool {
         match self {
             Self::All => true,
-            Self::Key(_) | Self::Keys(_) | Self::Range(..) => self.is_about(key),
+            Self::Key(_) | Self::Keys(_) | Self::Range(..) => self.covers_key(key),
             Self::Value(wanted) => value == wanted,
-            Self::Multiple(of) => value.checked_rem(of) == Some(0),
+            Self::Multiple(divisor) => value.checked_rem(divisor) == Some(0),
         }
     }
 }
 
 /// The SET clause of an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
-pub enum Change {
+pub enum Assignment {
     To(Value),
     /// Adds to the current value, wrapping on overflow.
     By(Value),
 }
 
-tagged!(Change { 0 To(a), 1 By(a) });
+tagged!(Assignment { 0 To(a), 1 By(a) });
 
-impl Change {
-    pub(super) fn of(self, value: Value) -> Value {
+impl Assignment {
+    pub(super) fn apply(self, value: Value) -> Value {
         match self {
             Self::To(value) => value,
-            Self::By(more) => value.wrapping_add(more),
+            Self::By(delta) => value.wrapping_add(delta),
         }
     }
 }
@@ -102,7 +102,7 @@ impl Change {
 /// How a locking read treats a locked row: wait, NOWAIT or SKIP LOCKED.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, serde::Serialize)]
 #[repr(u8)]
-pub enum Busy {
+pub enum WaitPolicy {
     Wait = 0,
     NoWait = 1,
     Skip = 2,
@@ -112,14 +112,14 @@ pub enum Busy {
 pub enum Statement {
     Read(Filter),
     /// SELECT FOR UPDATE.
-    Lock(Filter, Busy),
-    Update(Filter, Change),
+    Lock(Filter, WaitPolicy),
+    Update(Filter, Assignment),
     Delete(Filter),
     Insert(Key, Value),
 }
 
 /// The predicate a statement reads. Writes read the rows they target.
-pub(super) fn read_by(statement: Statement) -> Option<Filter> {
+pub(super) fn read_filter(statement: Statement) -> Option<Filter> {
     match statement {
         Statement::Read(filter)
         | Statement::Lock(filter, _)
@@ -130,23 +130,23 @@ pub(super) fn read_by(statement: Statement) -> Option<Filter> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum StatementOutput {
     /// Rows in key order.
     Rows(SmallVec<[(Key, Value); 1]>),
     /// Number of affected rows.
     Changed(u32),
     /// A savepoint operation succeeded.
-    Marked,
+    Savepoint,
     /// True if committed; false if rolled back because a statement had failed.
     Ended(bool),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Failure {
+pub enum TxnError {
     /// Another transaction has changed the row since the snapshot.
-    Updated(TransactionId),
+    ConcurrentUpdate(TransactionId),
     /// Serialization failure due to read/write dependencies.
-    Dependencies,
+    SerializationFailure,
     Deadlock,
     /// Wound-wait: that older transaction needed a lock that this one held.
     Wounded(TransactionId),
@@ -168,9 +168,9 @@ pub enum Failure {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
-    Done(Answer),
+pub enum StatementStatus {
+    Done(StatementOutput),
     /// Blocked by this transaction.
-    Waits(TransactionId),
-    Failed(Failure),
+    Blocked(TransactionId),
+    Failed(TxnError),
 }

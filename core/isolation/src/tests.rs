@@ -1,66 +1,76 @@
 //! Schedule runners, and the Hermitage suite with PostgreSQL's results.
 
-mod corners;
-mod forgetting;
-mod judged;
+mod checker;
+mod edge_cases;
+mod gc;
 mod model;
 mod options;
 mod products;
 mod savepoints;
 mod scripts;
 
-use super::{Access, Answer, Bugs, Change, Engine, Failure, Filter, Level, Point, Statement, Step};
-use super::{Deadlocks, ReadOnly, Timestamp, TransactionId, VersionId};
+use super::{
+    Access, Assignment, Bugs, Engine, Filter, IsolationLevel, SavepointOp, Statement,
+    StatementOutput, StatementStatus, TxnError,
+};
+use super::{DeadlockPolicy, ReadOnlyMode, Timestamp, TransactionId, VersionId};
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
-const LEVELS: [Level; 3] = [Level::ReadCommitted, Level::RepeatableRead, Level::Serializable];
+const LEVELS: [IsolationLevel; 3] =
+    [IsolationLevel::ReadCommitted, IsolationLevel::RepeatableRead, IsolationLevel::Serializable];
 
 /// An executed schedule and the outcome of each step.
-struct Play {
+struct Schedule {
     engine: Engine,
-    told: Vec<String>,
+    outcomes: Vec<String>,
 }
 
-fn word(step: &Step) -> String {
+fn format_status(step: &StatementStatus) -> String {
     match step {
-        Step::Done(Answer::Rows(rows)) => {
+        StatementStatus::Done(StatementOutput::Rows(rows)) => {
             let rows: Vec<String> =
                 rows.iter().map(|(key, value)| alloc::format!("{key}={value}")).collect();
             if rows.is_empty() { String::from("none") } else { rows.join(",") }
         }
-        Step::Done(Answer::Changed(_) | Answer::Marked | Answer::Ended(true)) => String::from("ok"),
-        Step::Done(Answer::Ended(false)) => String::from("undone"),
-        Step::Waits(_) => String::from("w"),
-        Step::Failed(Failure::Updated(_)) => String::from("cu"),
-        Step::Failed(Failure::Dependencies) => String::from("rw"),
-        Step::Failed(Failure::Locked(_)) => String::from("locked"),
-        Step::Failed(Failure::Wounded(_)) => String::from("wounded"),
-        Step::Failed(Failure::Died(_)) => String::from("died"),
-        Step::Failed(other) => alloc::format!("{other:?}").to_lowercase(),
+        StatementStatus::Done(
+            StatementOutput::Changed(_) | StatementOutput::Savepoint | StatementOutput::Ended(true),
+        ) => String::from("ok"),
+        StatementStatus::Done(StatementOutput::Ended(false)) => String::from("undone"),
+        StatementStatus::Blocked(_) => String::from("w"),
+        StatementStatus::Failed(TxnError::ConcurrentUpdate(_)) => String::from("cu"),
+        StatementStatus::Failed(TxnError::SerializationFailure) => String::from("rw"),
+        StatementStatus::Failed(TxnError::Locked(_)) => String::from("locked"),
+        StatementStatus::Failed(TxnError::Wounded(_)) => String::from("wounded"),
+        StatementStatus::Failed(TxnError::Died(_)) => String::from("died"),
+        StatementStatus::Failed(other) => alloc::format!("{other:?}").to_lowercase(),
     }
 }
 
-impl Play {
+impl Schedule {
     /// Runs steps such as `1 r1; 2 u1=12; 1 c`: a session number, then an operation.
-    fn of(level: Level, steps: &str) -> Self {
-        Self::with(level, Deadlocks::Detect, steps)
+    fn run(level: IsolationLevel, steps: &str) -> Self {
+        Self::run_with_policy(level, DeadlockPolicy::Detect, steps)
     }
 
     /// `o`, `oD` and `o3` restart a session as read-only, deferrable, or as of commit 3.
-    fn with(level: Level, deadlocks: Deadlocks, steps: &str) -> Self {
-        Self::each([level; 3], deadlocks, steps)
+    fn run_with_policy(level: IsolationLevel, deadlocks: DeadlockPolicy, steps: &str) -> Self {
+        Self::run_with_levels([level; 3], deadlocks, steps)
     }
 
-    fn each(levels: [Level; 3], deadlocks: Deadlocks, steps: &str) -> Self {
-        let mut play = Self { engine: Engine::new([(1, 10), (2, 20)]), told: Vec::new() };
-        play.engine.handle(deadlocks);
-        let mut all = levels.map(|level| play.engine.begin(level));
+    fn run_with_levels(
+        levels: [IsolationLevel; 3],
+        deadlocks: DeadlockPolicy,
+        steps: &str,
+    ) -> Self {
+        let mut schedule = Self { engine: Engine::new([(1, 10), (2, 20)]), outcomes: Vec::new() };
+        schedule.engine.set_deadlock_policy(deadlocks);
+        let mut txns = levels.map(|level| schedule.engine.begin(level));
         for step in steps.split("; ") {
-            let (who, what) = step.split_once(' ').expect("who and what");
-            let who = who.parse::<usize>().expect("a number") - 1;
-            let id = all[who];
+            let (session, op) = step.split_once(' ').expect("who and what");
+            let session = session.parse::<usize>().expect("a number") - 1;
+            let id = txns[session];
             let number = |text: &str| text.parse::<i64>().expect("a number");
             let filter = |text: &str| match text.split_at(1) {
                 ("*", _) => Filter::All,
@@ -69,55 +79,62 @@ impl Play {
                 ("%", of) => Filter::Multiple(number(of)),
                 _ => Filter::Key(number(text)),
             };
-            let (verb, rest) = what.split_at(1);
-            let told = match verb {
+            let (verb, rest) = op.split_at(1);
+            let outcome = match verb {
                 "o" => {
-                    let how = match rest {
-                        "" => ReadOnly::Now,
-                        "D" => ReadOnly::Deferrable,
-                        _ => ReadOnly::AsOf(Timestamp::after_commits(number(rest) as u64)),
+                    let mode = match rest {
+                        "" => ReadOnlyMode::Now,
+                        "D" => ReadOnlyMode::Deferrable,
+                        _ => ReadOnlyMode::AsOf(Timestamp::after_commits(number(rest) as u64)),
                     };
-                    let begun = play.engine.begin_read_only(levels[who], how);
-                    all[who] = begun.unwrap_or(id);
-                    begun.map_or_else(Step::Failed, |_| Step::Done(Answer::Marked))
+                    let begun = schedule.engine.begin_read_only(levels[session], mode);
+                    txns[session] = begun.unwrap_or(id);
+                    begun.map_or_else(StatementStatus::Failed, |_| {
+                        StatementStatus::Done(StatementOutput::Savepoint)
+                    })
                 }
-                "c" => play.engine.commit(id),
+                "c" => schedule.engine.commit(id),
                 "a" => {
-                    play.engine.abort(id);
-                    Step::Done(Answer::Ended(true))
+                    schedule.engine.abort(id);
+                    StatementStatus::Done(StatementOutput::Ended(true))
                 }
-                "s" => play.engine.mark(id, Point::Set(number(rest) as u32)),
-                "b" => play.engine.mark(id, Point::Back(number(rest) as u32)),
-                "e" => play.engine.mark(id, Point::Release(number(rest) as u32)),
-                "r" => play.engine.execute(id, Statement::Read(filter(rest))),
-                "l" => play.engine.execute(id, Statement::Lock(filter(rest), super::Busy::Wait)),
-                "d" => play.engine.execute(id, Statement::Delete(filter(rest))),
+                "s" => schedule.engine.savepoint(id, SavepointOp::Set(number(rest) as u32)),
+                "b" => schedule.engine.savepoint(id, SavepointOp::RollbackTo(number(rest) as u32)),
+                "e" => schedule.engine.savepoint(id, SavepointOp::Release(number(rest) as u32)),
+                "r" => schedule.engine.execute(id, Statement::Read(filter(rest))),
+                "l" => schedule
+                    .engine
+                    .execute(id, Statement::Lock(filter(rest), super::WaitPolicy::Wait)),
+                "d" => schedule.engine.execute(id, Statement::Delete(filter(rest))),
                 "i" => {
                     let (key, value) = rest.split_once('=').expect("a value");
-                    play.engine.execute(id, Statement::Insert(number(key), number(value)))
+                    schedule.engine.execute(id, Statement::Insert(number(key), number(value)))
                 }
                 "u" => {
                     let (rows, change) = rest.split_once(['=', '+']).expect("a change");
-                    let more = rest.contains('+');
-                    let change =
-                        if more { Change::By(number(change)) } else { Change::To(number(change)) };
-                    play.engine.execute(id, Statement::Update(filter(rows), change))
+                    let is_increment = rest.contains('+');
+                    let change = if is_increment {
+                        Assignment::By(number(change))
+                    } else {
+                        Assignment::To(number(change))
+                    };
+                    schedule.engine.execute(id, Statement::Update(filter(rows), change))
                 }
                 other => panic!("{other}"),
             };
-            play.told.push(word(&told));
-            while let Some((id, step)) = play.engine.go_on() {
-                let at = all.iter().position(|known| *known == id).map_or(0, |at| at + 1);
-                play.told.push(alloc::format!("{at}:{}", word(&step)));
+            schedule.outcomes.push(format_status(&outcome));
+            while let Some((id, step)) = schedule.engine.resume_next() {
+                let index = txns.iter().position(|known| *known == id).map_or(0, |index| index + 1);
+                schedule.outcomes.push(alloc::format!("{index}:{}", format_status(&step)));
             }
         }
-        play
+        schedule
     }
 }
 
 #[test]
-fn the_interleavings_of_hermitage_have_the_answers_of_postgresql() {
-    for (name, steps, told) in [
+fn hermitage_matches_postgresql() {
+    for (name, steps, expected) in [
         (
             "g0",
             "1 u1=11; 2 u1=12; 1 u2=21; 1 c; 2 u2=22; 2 c; 3 r*",
@@ -213,56 +230,72 @@ fn the_interleavings_of_hermitage_have_the_answers_of_postgresql() {
             ],
         ),
     ] {
-        for (level, told) in LEVELS.into_iter().zip(told) {
-            assert_eq!(Play::of(level, steps).told.join(" "), told, "{name} {level:?}");
+        for (level, expected) in LEVELS.into_iter().zip(expected) {
+            assert_eq!(
+                Schedule::run(level, steps).outcomes.join(" "),
+                expected,
+                "{name} {level:?}"
+            );
         }
     }
 }
 
 #[test]
-fn who_cannot_change_a_row_any_more_does_not_wait_for_it() {
+fn write_conflict_fails_without_waiting() {
     // Found by differential testing against PostgreSQL.
     let steps = "1 r1; 3 u2=40; 3 c; 2 u2=41; 1 u2=30; 2 c";
-    assert_eq!(Play::of(Level::RepeatableRead, steps).told.join(" "), "1=10 ok ok ok cu ok");
-    assert_eq!(Play::of(Level::ReadCommitted, steps).told.join(" "), "1=10 ok ok ok w ok 1:ok");
+    assert_eq!(
+        Schedule::run(IsolationLevel::RepeatableRead, steps).outcomes.join(" "),
+        "1=10 ok ok ok cu ok"
+    );
+    assert_eq!(
+        Schedule::run(IsolationLevel::ReadCommitted, steps).outcomes.join(" "),
+        "1=10 ok ok ok w ok 1:ok"
+    );
 }
 
 #[test]
-fn who_looks_at_a_row_again_holds_it_though_it_does_not_fit() {
+fn failed_recheck_keeps_row_lock() {
     // Found by differential testing against PostgreSQL.
     let steps = "3 u2=15; 1 dv20; 3 c; 2 u2=16; 1 c";
-    assert_eq!(Play::of(Level::ReadCommitted, steps).told.join(" "), "ok w ok 1:ok w ok 2:ok");
+    assert_eq!(
+        Schedule::run(IsolationLevel::ReadCommitted, steps).outcomes.join(" "),
+        "ok w ok 1:ok w ok 2:ok"
+    );
 }
 
 #[test]
-fn who_waits_for_whom_waits_for_it_fails() {
-    let told =
-        Play::of(Level::ReadCommitted, "1 u1=11; 2 u2=22; 1 u2=12; 2 u1=21; 2 c; 1 c; 3 r*").told;
-    assert_eq!(told.join(" "), "ok ok w deadlock 1:ok undone ok 1=11,2=12");
+fn deadlock_aborts_last_waiter() {
+    let outcome = Schedule::run(
+        IsolationLevel::ReadCommitted,
+        "1 u1=11; 2 u2=22; 1 u2=12; 2 u1=21; 2 c; 1 c; 3 r*",
+    )
+    .outcomes;
+    assert_eq!(outcome.join(" "), "ok ok w deadlock 1:ok undone ok 1=11,2=12");
 }
 
 #[test]
-fn versions_that_somebody_can_see_are_kept() {
+fn gc_keeps_visible_versions() {
     let mut engine = Engine::new([(1, 10), (2, 20)]);
-    let old = engine.begin(Level::RepeatableRead);
-    assert_eq!(word(&engine.execute(old, Statement::Read(Filter::Key(2)))), "2=20");
+    let old = engine.begin(IsolationLevel::RepeatableRead);
+    assert_eq!(format_status(&engine.execute(old, Statement::Read(Filter::Key(2)))), "2=20");
     for value in 0..5 {
-        let id = engine.begin(Level::ReadCommitted);
-        engine.execute(id, Statement::Update(Filter::Key(1), Change::To(value)));
+        let id = engine.begin(IsolationLevel::ReadCommitted);
+        engine.execute(id, Statement::Update(Filter::Key(1), Assignment::To(value)));
         engine.execute(id, Statement::Delete(Filter::Key(2)));
         engine.commit(id);
     }
-    assert_eq!(engine.collect(), 0, "it may still look at all of them");
-    assert_eq!(word(&engine.execute(old, Statement::Read(Filter::All))), "1=10,2=20");
+    assert_eq!(engine.collect_garbage(), 0, "it may still look at all of them");
+    assert_eq!(format_status(&engine.execute(old, Statement::Read(Filter::All))), "1=10,2=20");
     engine.commit(old);
-    assert_eq!(engine.collect(), 6);
+    assert_eq!(engine.collect_garbage(), 6);
     assert_eq!(engine.rows(), [(1, 4)]);
 }
 
 /// A committed transaction's statements and results.
-type Done = Vec<(Statement, Answer)>;
+type TxnHistory = Vec<(Statement, StatementOutput)>;
 
-fn random(rng: &mut Rng) -> Statement {
+fn random_statement(rng: &mut Rng) -> Statement {
     let key = |rng: &mut Rng| rng.between(1, 4) as i64;
     let filter = match rng.below(6) {
         5 => Filter::Range(key(rng), 2),
@@ -273,130 +306,148 @@ fn random(rng: &mut Rng) -> Statement {
     };
     match rng.below(10) {
         0..=4 => Statement::Read(filter),
-        5 => Statement::Update(filter, Change::By(5)),
-        6 | 7 => Statement::Update(filter, Change::To(10 * key(rng))),
+        5 => Statement::Update(filter, Assignment::By(5)),
+        6 | 7 => Statement::Update(filter, Assignment::To(10 * key(rng))),
         8 => Statement::Delete(filter),
         _ => Statement::Insert(key(rng), 10 * key(rng)),
     }
 }
 
-struct Mixed {
+struct RandomRun {
     /// Parallel to `histories`.
     committed: Vec<TransactionId>,
-    done: Vec<Done>,
+    histories: Vec<TxnHistory>,
     /// Transactions started.
     count: usize,
     /// The rows at the end.
     rows: Vec<(i64, i64)>,
     /// Whether any transaction aborted on a conflict.
-    refused: bool,
+    aborted: bool,
     accesses: Vec<Access>,
-    start: Vec<(i64, VersionId, i64)>,
+    initial_versions: Vec<(i64, VersionId, i64)>,
 }
 
 /// Randomly interleaves two to four transactions.
-fn mixed(level: Level, rng: &mut Rng) -> Mixed {
-    mixed_with(level, Bugs::default(), rng)
+fn random_run(level: IsolationLevel, rng: &mut Rng) -> RandomRun {
+    random_run_with_bugs(level, Bugs::default(), rng)
 }
 
-fn mixed_with(level: Level, bugs: Bugs, rng: &mut Rng) -> Mixed {
+fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> RandomRun {
     let mut engine = Engine::new(ROWS);
-    engine.make(bugs);
-    engine.keep_accesses();
-    let start = engine.versions();
-    let all: Vec<TransactionId> = (0..rng.between(2, 4)).map(|_| engine.begin(level)).collect();
-    let mut done: Vec<Done> = all.iter().map(|_| Vec::new()).collect();
-    let mut left: Vec<u64> = all.iter().map(|_| rng.between(2, 5)).collect();
-    let mut waits: Vec<Option<Statement>> = all.iter().map(|_| None).collect();
-    let (mut committed, mut refused) = (Vec::new(), false);
+    engine.set_bugs(bugs);
+    engine.enable_access_log();
+    let initial_versions = engine.versions();
+    let txns: Vec<TransactionId> = (0..rng.between(2, 4)).map(|_| engine.begin(level)).collect();
+    let mut histories: Vec<TxnHistory> = txns.iter().map(|_| Vec::new()).collect();
+    let mut remaining: Vec<u64> = txns.iter().map(|_| rng.between(2, 5)).collect();
+    let mut waits: Vec<Option<Statement>> = txns.iter().map(|_| None).collect();
+    let (mut committed, mut aborted) = (Vec::new(), false);
     loop {
-        let free = (0..all.len()).filter(|at| left[*at] > 0 && waits[*at].is_none());
-        let free: Vec<usize> = free.collect();
-        let Some(at) = free.get(rng.below(free.len().max(1) as u64) as usize).copied() else {
+        let runnable =
+            (0..txns.len()).filter(|index| remaining[*index] > 0 && waits[*index].is_none());
+        let runnable: Vec<usize> = runnable.collect();
+        let Some(index) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
+        else {
             break;
         };
-        left[at] -= 1;
-        if left[at] == 0 {
-            match engine.commit(all[at]) {
-                Step::Done(Answer::Ended(true)) => committed.push(at),
-                told => refused |= is_refused(&told),
+        remaining[index] -= 1;
+        if remaining[index] == 0 {
+            match engine.commit(txns[index]) {
+                StatementStatus::Done(StatementOutput::Ended(true)) => committed.push(index),
+                outcome => aborted |= is_conflict_abort(&outcome),
             }
         } else {
-            let statement = random(rng);
-            match engine.execute(all[at], statement) {
-                Step::Done(answer) => done[at].push((statement, answer)),
-                Step::Waits(_) => waits[at] = Some(statement),
-                told @ Step::Failed(_) => refused |= is_refused(&told),
+            let statement = random_statement(rng);
+            match engine.execute(txns[index], statement) {
+                StatementStatus::Done(answer) => histories[index].push((statement, answer)),
+                StatementStatus::Blocked(_) => waits[index] = Some(statement),
+                outcome @ StatementStatus::Failed(_) => aborted |= is_conflict_abort(&outcome),
             }
         }
-        while let Some((id, step)) = engine.go_on() {
-            let at = all.iter().position(|known| *known == id).expect("one of these");
-            match (step, waits[at].take()) {
-                (Step::Done(answer), Some(statement)) => done[at].push((statement, answer)),
-                (Step::Waits(_), statement) => waits[at] = statement,
-                (told, _) => refused |= is_refused(&told),
+        while let Some((id, step)) = engine.resume_next() {
+            let index = txns.iter().position(|known| *known == id).expect("one of these");
+            match (step, waits[index].take()) {
+                (StatementStatus::Done(answer), Some(statement)) => {
+                    histories[index].push((statement, answer))
+                }
+                (StatementStatus::Blocked(_), statement) => waits[index] = statement,
+                (outcome, _) => aborted |= is_conflict_abort(&outcome),
             }
         }
     }
     assert!(waits.iter().all(Option::is_none), "{level:?}: nobody waits for ever");
-    let done = committed.iter().map(|at| core::mem::take(&mut done[*at])).collect();
-    let committed = committed.into_iter().map(|at| all[at]).collect();
-    let (count, rows, accesses) = (all.len(), engine.rows(), engine.accesses());
-    Mixed { committed, done, count, rows, refused, accesses, start }
+    let histories = committed.iter().map(|index| core::mem::take(&mut histories[*index])).collect();
+    let committed = committed.into_iter().map(|index| txns[index]).collect();
+    let (count, rows, accesses) = (txns.len(), engine.rows(), engine.take_accesses());
+    RandomRun { committed, histories, count, rows, aborted, accesses, initial_versions }
 }
 
-fn is_refused(told: &Step) -> bool {
-    let Step::Failed(why) = told else { return false };
+fn is_conflict_abort(outcome: &StatementStatus) -> bool {
+    let StatementStatus::Failed(failure) = outcome else { return false };
     matches!(
-        why,
-        Failure::Dependencies | Failure::Deadlock | Failure::Updated(_) | Failure::Locked(_)
+        failure,
+        TxnError::SerializationFailure
+            | TxnError::Deadlock
+            | TxnError::ConcurrentUpdate(_)
+            | TxnError::Locked(_)
     )
 }
 
 const ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
 
 /// Searches for a serial order that reproduces all results and the final rows.
-fn has_order(done: &mut Vec<Done>, before: &mut Vec<usize>, rows: &[(i64, i64)]) -> bool {
+fn has_serial_order(
+    histories: &mut Vec<TxnHistory>,
+    prefix: &mut Vec<usize>,
+    rows: &[(i64, i64)],
+) -> bool {
     let mut engine = Engine::new(ROWS);
-    for at in before.iter() {
-        let id = engine.begin(Level::ReadCommitted);
-        for (statement, answer) in &done[*at] {
-            if engine.execute(id, *statement) != Step::Done(answer.clone()) {
+    for index in prefix.iter() {
+        let id = engine.begin(IsolationLevel::ReadCommitted);
+        for (statement, answer) in &histories[*index] {
+            if engine.execute(id, *statement) != StatementStatus::Done(answer.clone()) {
                 return false;
             }
         }
         engine.commit(id);
     }
-    if before.len() == done.len() {
+    if prefix.len() == histories.len() {
         return engine.rows() == rows;
     }
-    for at in 0..done.len() {
-        if !before.contains(&at) {
-            before.push(at);
-            if has_order(done, before, rows) {
+    for index in 0..histories.len() {
+        if !prefix.contains(&index) {
+            prefix.push(index);
+            if has_serial_order(histories, prefix, rows) {
                 return true;
             }
-            before.pop();
+            prefix.pop();
         }
     }
     false
 }
 
 #[test]
-fn serializable_transactions_have_an_order_and_others_sometimes_none() {
-    for (level, always) in
-        [(Level::Serializable, true), (Level::RepeatableRead, false), (Level::ReadCommitted, false)]
-    {
+fn only_serializable_guarantees_a_serial_order() {
+    for (level, always) in [
+        (IsolationLevel::Serializable, true),
+        (IsolationLevel::RepeatableRead, false),
+        (IsolationLevel::ReadCommitted, false),
+    ] {
         let mut rng = Rng::derive(15, 15);
-        let (mut without, mut refused) = (0, 0);
+        let (mut non_serializable, mut aborted) = (0, 0);
         for round in 0..20_000 {
-            let Mixed { mut done, rows, refused: failed, .. } = mixed(level, &mut rng);
-            let has_order = has_order(&mut done, &mut Vec::new(), &rows);
-            assert!(has_order || !always, "{level:?} {round}: {done:?} {rows:?}");
-            without += u32::from(!has_order);
-            refused += u32::from(failed);
+            let RandomRun { mut histories, rows, aborted: failed, .. } =
+                random_run(level, &mut rng);
+            let has_serial_order = has_serial_order(&mut histories, &mut Vec::new(), &rows);
+            assert!(has_serial_order || !always, "{level:?} {round}: {histories:?} {rows:?}");
+            non_serializable += u32::from(!has_serial_order);
+            aborted += u32::from(failed);
         }
-        assert_eq!(without > 100, !always, "{level:?}: {without} without an order");
-        assert!(refused > 100 || !always, "{level:?}: {refused} refused");
+        assert_eq!(
+            non_serializable > 100,
+            !always,
+            "{level:?}: {non_serializable} without an order"
+        );
+        assert!(aborted > 100 || !always, "{level:?}: {aborted} refused");
     }
 }

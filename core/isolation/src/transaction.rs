@@ -1,10 +1,10 @@
 //! Per-transaction and per-statement state.
 
 use super::access::VersionId;
-use super::read_only::Safety;
+use super::read_only::SnapshotSafety;
 use super::row::RowId;
 use super::savepoint::Savepoint;
-use super::{Failure, Filter, Key, Level, Statement, Value};
+use super::{Filter, IsolationLevel, Key, Statement, TxnError, Value};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -20,7 +20,7 @@ impl TransactionId {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum TxnState {
     Active,
     /// Commit timestamp.
     Committed(u64),
@@ -29,60 +29,60 @@ pub(super) enum State {
 
 /// Resumable state of a statement.
 #[derive(Clone, Debug)]
-pub(super) struct Running {
+pub(super) struct ActiveStatement {
     pub(super) statement: Statement,
     /// Remaining rows, each with the version visible when the statement began.
     pub(super) rows: VecDeque<(RowId, u64)>,
-    pub(super) found: Vec<(Key, Value)>,
-    pub(super) changed: u32,
+    pub(super) result_rows: Vec<(Key, Value)>,
+    pub(super) affected_rows: u32,
     pub(super) waits_for: Option<TransactionId>,
     /// The version since which `waits_for` has held the row.
     pub(super) held_since: VersionId,
     /// `waits_for` released the row by rolling back to a savepoint.
-    pub(super) is_free: bool,
+    pub(super) lock_released: bool,
     /// Input to the access log.
-    pub(super) seen: Vec<(RowId, VersionId)>,
+    pub(super) read_versions: Vec<(RowId, VersionId)>,
     /// The last key that a locking scan finished.
-    pub(super) after: Option<Key>,
+    pub(super) cursor: Option<Key>,
 }
 
-impl Running {
+impl ActiveStatement {
     pub(super) fn new(statement: Statement) -> Self {
         Self {
             statement,
             rows: VecDeque::new(),
-            found: Vec::new(),
-            changed: 0,
+            result_rows: Vec::new(),
+            affected_rows: 0,
             waits_for: None,
             held_since: 0,
-            is_free: false,
-            seen: Vec::new(),
-            after: None,
+            lock_released: false,
+            read_versions: Vec::new(),
+            cursor: None,
         }
     }
 
     /// Records the version read, replacing any earlier entry for the row.
-    pub(super) fn saw(&mut self, which: RowId, version: Option<VersionId>) {
-        self.seen.retain(|(row, _)| *row != which);
-        self.seen.extend(version.map(|version| (which, version)));
+    pub(super) fn record_read(&mut self, row_id: RowId, version: Option<VersionId>) {
+        self.read_versions.retain(|(row, _)| *row != row_id);
+        self.read_versions.extend(version.map(|version| (row_id, version)));
     }
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct Transaction {
-    pub(super) level: Level,
+    pub(super) level: IsolationLevel,
     pub(super) snapshot: Option<u64>,
     /// Overrides `snapshot` for reads.
-    pub(super) reads_at: Option<u64>,
-    pub(super) state: State,
+    pub(super) read_ts: Option<u64>,
+    pub(super) state: TxnState,
     pub(super) wrote: bool,
     /// The client has called commit or abort.
     pub(super) ended: bool,
-    pub(super) running: Option<Box<Running>>,
+    pub(super) running: Option<Box<ActiveStatement>>,
     /// Must commit at a new timestamp because a written key was read at a later one.
-    pub(super) is_moved: bool,
+    pub(super) is_pushed: bool,
     /// Holds locks on rows it has not written.
-    pub(super) holds: bool,
+    pub(super) has_row_locks: bool,
     /// Rows written or locked.
     pub(super) touched: Vec<RowId>,
     /// Predicates for commit-time validation.
@@ -92,38 +92,38 @@ pub(super) struct Transaction {
     /// A statement failed, but work before the last savepoint is intact.
     pub(super) has_failed: bool,
     /// For a retry, the attempt whose age deadlock prevention uses.
-    pub(super) first_try: Option<TransactionId>,
+    pub(super) first_attempt: Option<TransactionId>,
     /// An abort between statements, reported to the next one.
-    pub(super) untold: Option<Failure>,
+    pub(super) pending_failure: Option<TxnError>,
     /// Set if declared read-only.
-    pub(super) read_only: Option<Safety>,
-    pub(super) at: Key,
+    pub(super) read_only: Option<SnapshotSafety>,
+    pub(super) current_key: Key,
 }
 
 impl Transaction {
-    pub(super) fn new(level: Level) -> Self {
-        let (state, snapshot, reads_at) = (State::Active, None, None);
+    pub(super) fn new(level: IsolationLevel) -> Self {
+        let (state, snapshot, read_ts) = (TxnState::Active, None, None);
         let (wrote, ended, running, reads) = (false, false, None, Vec::new());
         let (savepoints, touched) = (Vec::new(), Vec::new());
-        let (has_failed, is_moved, holds) = (false, false, false);
+        let (has_failed, is_pushed, has_row_locks) = (false, false, false);
         Self {
             level,
             snapshot,
-            reads_at,
+            read_ts,
             state,
             wrote,
             ended,
             running,
-            is_moved,
-            holds,
+            is_pushed,
+            has_row_locks,
             touched,
             reads,
             savepoints,
             has_failed,
-            first_try: None,
-            untold: None,
+            first_attempt: None,
+            pending_failure: None,
             read_only: None,
-            at: 0,
+            current_key: 0,
         }
     }
 }

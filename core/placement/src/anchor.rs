@@ -4,7 +4,7 @@
 //! buckets that were working at its removal. Any node can leave and only its keys move; re-adding
 //! the last removed bucket restores its keys. Unlike in the paper, capacity doubles when exhausted.
 
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
@@ -12,14 +12,14 @@ use shardlab_base::hash::mix;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchor {
     /// Working-set size just after each bucket's removal; 0 while it works (the paper's A).
-    out: Vec<u32>,
+    size_at_removal: Vec<u32>,
     /// Replacement of each removed bucket (K).
-    next: Vec<u32>,
+    successor: Vec<u32>,
     /// The working set (W); `location` is its inverse (L).
-    standing: Vec<u32>,
-    place: Vec<u32>,
+    working_set: Vec<u32>,
+    location: Vec<u32>,
     /// Stack of removed buckets (R).
-    free: Vec<u32>,
+    removed: Vec<u32>,
     nodes: Vec<NodeId>,
     working: u32,
 }
@@ -30,53 +30,53 @@ impl Anchor {
         let numbers: Vec<u32> = (0..capacity.max(1)).collect();
         Self {
             // Start as if all buckets had been removed in descending order.
-            out: numbers.clone(),
-            next: numbers.clone(),
-            standing: numbers.clone(),
-            place: numbers.clone(),
-            free: numbers.iter().rev().copied().collect(),
+            size_at_removal: numbers.clone(),
+            successor: numbers.clone(),
+            working_set: numbers.clone(),
+            location: numbers.clone(),
+            removed: numbers.iter().rev().copied().collect(),
             nodes: alloc::vec![NodeId::WORLD; numbers.len()],
             working: 0,
         }
     }
 
     fn bucket(&self, key: u64) -> u32 {
-        let draw = |bucket: u32, of: u32| {
+        let rehash = |bucket: u32, size: u32| {
             let bits = mix(key ^ mix(u64::from(bucket) + 1));
-            ((u128::from(bits) * u128::from(of)) >> 64) as u32
+            ((u128::from(bits) * u128::from(size)) >> 64) as u32
         };
-        let mut bucket = ((u128::from(mix(key)) * self.out.len() as u128) >> 64) as u32;
-        while self.out[bucket as usize] > 0 {
-            let left = self.out[bucket as usize];
-            let mut onward = draw(bucket, left);
-            while self.out[onward as usize] >= left {
-                onward = self.next[onward as usize];
+        let mut bucket = ((u128::from(mix(key)) * self.size_at_removal.len() as u128) >> 64) as u32;
+        while self.size_at_removal[bucket as usize] > 0 {
+            let remaining = self.size_at_removal[bucket as usize];
+            let mut candidate = rehash(bucket, remaining);
+            while self.size_at_removal[candidate as usize] >= remaining {
+                candidate = self.successor[candidate as usize];
             }
-            bucket = onward;
+            bucket = candidate;
         }
         bucket
     }
 
     fn remove(&mut self, bucket: u32) {
-        self.free.push(bucket);
+        self.removed.push(bucket);
         self.working -= 1;
         let last = self.working;
-        self.out[bucket as usize] = last;
-        let mover = self.standing[last as usize];
-        self.standing[self.place[bucket as usize] as usize] = mover;
-        self.next[bucket as usize] = mover;
-        self.place[mover as usize] = self.place[bucket as usize];
+        self.size_at_removal[bucket as usize] = last;
+        let replacement = self.working_set[last as usize];
+        self.working_set[self.location[bucket as usize] as usize] = replacement;
+        self.successor[bucket as usize] = replacement;
+        self.location[replacement as usize] = self.location[bucket as usize];
     }
 
     fn add(&mut self) -> Option<u32> {
-        let bucket = self.free.pop()?;
-        let at = bucket as usize;
-        self.out[at] = 0;
+        let bucket = self.removed.pop()?;
+        let index = bucket as usize;
+        self.size_at_removal[index] = 0;
         let last = self.working as usize;
-        let stands = self.standing[last] as usize;
-        self.place[stands] = last as u32;
-        self.standing[self.place[at] as usize] = bucket;
-        self.next[at] = bucket;
+        let displaced = self.working_set[last] as usize;
+        self.location[displaced] = last as u32;
+        self.working_set[self.location[index] as usize] = bucket;
+        self.successor[index] = bucket;
         self.working += 1;
         Some(bucket)
     }
@@ -84,23 +84,23 @@ impl Anchor {
     /// Doubles the capacity, which remaps all keys.
     fn grow(&mut self) {
         let nodes: Vec<NodeId> = self.working_nodes();
-        let mut wider = Self::new(self.out.len() as u32 * 2);
+        let mut grown = Self::new(self.size_at_removal.len() as u32 * 2);
         for node in nodes {
-            wider.seat(node);
+            grown.add_node(node);
         }
-        *self = wider;
+        *self = grown;
     }
 
     fn working_nodes(&self) -> Vec<NodeId> {
-        let buckets = self.nodes.iter().zip(&self.out);
+        let buckets = self.nodes.iter().zip(&self.size_at_removal);
         buckets
-            .filter(|(_, out)| **out == 0)
+            .filter(|(_, size_at_removal)| **size_at_removal == 0)
             .map(|(node, _)| *node)
             .filter(|n| *n != NodeId::WORLD)
             .collect()
     }
 
-    fn seat(&mut self, node: NodeId) {
+    fn add_node(&mut self, node: NodeId) {
         if let Some(bucket) = self.add() {
             self.nodes[bucket as usize] = node;
         }
@@ -108,10 +108,10 @@ impl Anchor {
 }
 
 impl Placement for Anchor {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
+    fn owners(&self, hashed: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         let wanted = count.min(self.working as usize);
-        let mut key = spot.position;
+        let mut key = hashed.position;
         for _ in 0..64 * count {
             if owners.len() >= wanted {
                 return owners;
@@ -123,33 +123,36 @@ impl Placement for Anchor {
         owners
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        (self.working > 0).then(|| self.nodes[self.bucket(spot.position) as usize])
+    fn owner(&self, hashed: HashedKey<'_>) -> Option<NodeId> {
+        (self.working > 0).then(|| self.nodes[self.bucket(hashed.position) as usize])
     }
 
     fn share(&self, node: NodeId) -> u32 {
         if self.working_nodes().contains(&node) { 1_000_000 / self.working.max(1) } else { 0 }
     }
 
-    fn bytes(&self) -> u64 {
-        20 * self.out.len() as u64
+    fn memory_bytes(&self) -> u64 {
+        20 * self.size_at_removal.len() as u64
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        if self.working_nodes().contains(&place.node) {
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        if self.working_nodes().contains(&spec.node) {
             return;
         }
-        if self.free.is_empty() {
+        if self.removed.is_empty() {
             self.grow();
         }
-        self.seat(place.node);
+        self.add_node(spec.node);
     }
 
     fn leave(&mut self, node: NodeId) {
-        let buckets = self.nodes.iter().zip(&self.out);
-        if let Some(at) = buckets.into_iter().position(|(other, out)| *other == node && *out == 0) {
-            self.remove(at as u32);
-            self.nodes[at] = NodeId::WORLD;
+        let buckets = self.nodes.iter().zip(&self.size_at_removal);
+        if let Some(index) = buckets
+            .into_iter()
+            .position(|(other, size_at_removal)| *other == node && *size_at_removal == 0)
+        {
+            self.remove(index as u32);
+            self.nodes[index] = NodeId::WORLD;
         }
     }
 }

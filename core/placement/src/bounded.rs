@@ -10,7 +10,7 @@
 
 use super::keys::KeySet;
 use super::ring::Ring;
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -18,7 +18,7 @@ use shardlab_base::NodeId;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounded {
     ring: Ring,
-    over: u32,
+    slack_percent: u32,
     loads: BTreeMap<NodeId, u32>,
     placed: u32,
     steps: u64,
@@ -27,8 +27,8 @@ pub struct Bounded {
 impl Bounded {
     /// `slack_percent` is ε: how far a node may exceed the mean load.
     #[must_use]
-    pub fn new(vnodes: u32, over: u32) -> Self {
-        Self { ring: Ring::new(vnodes), over, loads: BTreeMap::new(), placed: 0, steps: 0 }
+    pub fn new(vnodes: u32, slack_percent: u32) -> Self {
+        Self { ring: Ring::new(vnodes), slack_percent, loads: BTreeMap::new(), placed: 0, steps: 0 }
     }
 
     #[must_use]
@@ -40,7 +40,7 @@ impl Bounded {
     #[must_use]
     pub fn bound(&self, keys: u32) -> u32 {
         let nodes = self.loads.len().max(1) as u64;
-        (u64::from(keys) * u64::from(100 + self.over)).div_ceil(100 * nodes) as u32
+        (u64::from(keys) * u64::from(100 + self.slack_percent)).div_ceil(100 * nodes) as u32
     }
 
     #[must_use]
@@ -55,13 +55,13 @@ impl Bounded {
     }
 
     /// The first node clockwise from `position` that satisfies `fits`.
-    fn first(
+    fn first_fit(
         &mut self,
         position: u64,
         mut fits: impl FnMut(NodeId, u32) -> bool,
     ) -> Option<NodeId> {
         let points = self.ring.points();
-        let from = self.ring.first(position).min(points.len());
+        let from = self.ring.successor_index(position).min(points.len());
         for (_, node) in points[from..].iter().chain(&points[..from]) {
             if fits(*node, self.loads.get(node).copied().unwrap_or(0)) {
                 return Some(*node);
@@ -71,9 +71,9 @@ impl Bounded {
         None
     }
 
-    pub fn take(&mut self, position: u64, bound: u32) -> Option<NodeId> {
+    pub fn assign_key(&mut self, position: u64, bound: u32) -> Option<NodeId> {
         let points = self.ring.points();
-        let from = self.ring.first(position).min(points.len());
+        let from = self.ring.successor_index(position).min(points.len());
         for (_, node) in points[from..].iter().chain(&points[..from]) {
             if let Some(load) = self.loads.get_mut(node).filter(|load| **load < bound) {
                 *load += 1;
@@ -86,101 +86,113 @@ impl Bounded {
     }
 
     /// The first row of a key reserves capacity for all its rows.
-    pub fn deal(&mut self, position: u64, bound: u32, rows: &mut Rows<'_>) -> Option<NodeId> {
-        let count = match rows.of(position) {
-            Row::Later(node) => return Some(node),
-            Row::First(1) => return self.take(position, bound),
-            Row::First(count) => count,
+    pub fn assign_row(
+        &mut self,
+        position: u64,
+        bound: u32,
+        rows: &mut KeyGroups<'_>,
+    ) -> Option<NodeId> {
+        let count = match rows.occurrence(position) {
+            Occurrence::Later(node) => return Some(node),
+            Occurrence::First(1) => return self.assign_key(position, bound),
+            Occurrence::First(count) => count,
         };
-        let node = self.with_room(position, count, bound)?;
+        let node = self.node_with_capacity(position, count, bound)?;
         *self.loads.entry(node).or_default() += count;
         self.placed += count;
-        rows.note(position, node);
+        rows.record(position, node);
         Some(node)
     }
 
     /// Falls back to the least loaded node if none has room.
-    fn with_room(&mut self, position: u64, rows: u32, bound: u32) -> Option<NodeId> {
-        self.first(position, |_, load| load + rows <= bound)
+    fn node_with_capacity(&mut self, position: u64, rows: u32, bound: u32) -> Option<NodeId> {
+        self.first_fit(position, |_, load| load + rows <= bound)
             .or_else(|| self.loads.iter().min_by_key(|(_, load)| **load).map(|(node, _)| *node))
     }
 
     /// Starts rebalancing after a membership change. `assignments` holds each key's owner in
     /// arrival order.
     #[must_use]
-    pub fn settling(&self, held: &[NodeId]) -> Settling {
+    pub fn begin_rebalance(&self, assignments: &[NodeId]) -> RebalanceProgress {
         let empty = self.loads.iter().filter(|(_, load)| **load == 0);
-        let mut fresh: Vec<NodeId> = empty.map(|(node, _)| *node).collect();
-        fresh.sort();
-        let bound = self.bound(held.len() as u32);
-        Settling { bound, fresh, counted: false, next: 0, newest: held.len(), homes: Vec::new() }
+        let mut new_nodes: Vec<NodeId> = empty.map(|(node, _)| *node).collect();
+        new_nodes.sort();
+        let bound = self.bound(assignments.len() as u32);
+        RebalanceProgress {
+            bound,
+            new_nodes,
+            counted: false,
+            next: 0,
+            shed_cursor: assignments.len(),
+            group_owners: Vec::new(),
+        }
     }
 
     /// Rebalances until `budget` is spent. Returns true when finished.
-    pub fn settle(
+    pub fn rebalance(
         &mut self,
-        settling: &mut Settling,
+        progress: &mut RebalanceProgress,
         keys: &KeySet,
-        held: &mut [NodeId],
-        work: &mut u64,
+        assignments: &mut [NodeId],
+        budget: &mut u64,
     ) -> bool {
         let positions = keys.positions();
-        if !settling.counted {
-            settling.counted = true;
-            self.count(held);
-            *work = work.saturating_sub(held.len() as u64);
+        if !progress.counted {
+            progress.counted = true;
+            self.recount_loads(assignments);
+            *budget = budget.saturating_sub(assignments.len() as u64);
         }
-        let bound = settling.bound;
-        while settling.next < held.len() {
-            if *work == 0 {
+        let bound = progress.bound;
+        while progress.next < assignments.len() {
+            if *budget == 0 {
                 return false;
             }
-            let (at, before) = (settling.next, self.steps);
-            let mut rows = Rows::new(keys, &mut settling.homes);
-            match rows.of(positions[at]) {
-                Row::Later(node) => held[at] = node,
-                Row::First(count) => {
+            let (at, before) = (progress.next, self.steps);
+            let mut rows = KeyGroups::new(keys, &mut progress.group_owners);
+            match rows.occurrence(positions[at]) {
+                Occurrence::Later(node) => assignments[at] = node,
+                Occurrence::First(count) => {
                     self.reconsider(
-                        (bound, &settling.fresh),
+                        (bound, &progress.new_nodes),
                         (positions[at], count),
-                        &mut held[at],
+                        &mut assignments[at],
                     );
-                    rows.note(positions[at], held[at]);
+                    rows.record(positions[at], assignments[at]);
                 }
             }
-            settling.next += 1;
-            *work = work.saturating_sub(16 + self.steps - before);
+            progress.next += 1;
+            *budget = budget.saturating_sub(16 + self.steps - before);
         }
         // More nodes lower the bound, so overloaded nodes shed their newest keys.
-        while settling.newest > 0 {
-            if *work == 0 {
+        while progress.shed_cursor > 0 {
+            if *budget == 0 {
                 return false;
             }
-            settling.newest -= 1;
-            let (at, before) = (settling.newest, self.steps);
-            if settling.newest + 1 == held.len() {
-                settling.homes.clear();
+            progress.shed_cursor -= 1;
+            let (at, before) = (progress.shed_cursor, self.steps);
+            if progress.shed_cursor + 1 == assignments.len() {
+                progress.group_owners.clear();
             }
-            let mut rows = Rows::new(keys, &mut settling.homes);
-            match rows.of(positions[at]) {
-                Row::Later(node) => held[at] = node,
-                Row::First(count) => {
-                    self.shed(bound, (positions[at], count), &mut held[at]);
-                    rows.note(positions[at], held[at]);
+            let mut rows = KeyGroups::new(keys, &mut progress.group_owners);
+            match rows.occurrence(positions[at]) {
+                Occurrence::Later(node) => assignments[at] = node,
+                Occurrence::First(count) => {
+                    self.shed(bound, (positions[at], count), &mut assignments[at]);
+                    rows.record(positions[at], assignments[at]);
                 }
             }
-            *work = work.saturating_sub(8 + self.steps - before);
+            *budget = budget.saturating_sub(8 + self.steps - before);
         }
         self.placed = positions.len() as u32;
         true
     }
 
-    fn count(&mut self, held: &[NodeId]) {
+    fn recount_loads(&mut self, assignments: &[NodeId]) {
         let mut loads: BTreeMap<NodeId, u32> = BTreeMap::new();
         for node in self.loads.keys() {
             loads.insert(*node, 0);
         }
-        for node in held {
+        for node in assignments {
             if let Some(load) = loads.get_mut(node) {
                 *load += 1;
             }
@@ -191,32 +203,33 @@ impl Bounded {
     /// Moves a key if its owner left or a new node with room precedes its owner.
     fn reconsider(
         &mut self,
-        (bound, fresh): (u32, &[NodeId]),
+        (bound, new_nodes): (u32, &[NodeId]),
         (position, rows): (u64, u32),
         node: &mut NodeId,
     ) {
-        let own = *node;
+        let current = *node;
         let found = if !self.loads.contains_key(node) {
-            self.with_room(position, rows, bound)
-        } else if fresh.is_empty() {
+            self.node_with_capacity(position, rows, bound)
+        } else if new_nodes.is_empty() {
             return;
         } else {
-            self.first(position, |other, load| {
-                other == own || (load + rows <= bound && fresh.binary_search(&other).is_ok())
+            self.first_fit(position, |other, load| {
+                other == current
+                    || (load + rows <= bound && new_nodes.binary_search(&other).is_ok())
             })
         };
-        self.shift(rows, node, found);
+        self.move_rows(rows, node, found);
     }
 
     /// A key leaves a node that is above the bound, if another one has room for it.
     fn shed(&mut self, bound: u32, (position, rows): (u64, u32), node: &mut NodeId) {
         if rows <= bound && self.loads.get(node).is_some_and(|load| *load > bound) {
-            let found = self.first(position, |_, load| load + rows <= bound);
-            self.shift(rows, node, found);
+            let found = self.first_fit(position, |_, load| load + rows <= bound);
+            self.move_rows(rows, node, found);
         }
     }
 
-    fn shift(&mut self, rows: u32, node: &mut NodeId, to: Option<NodeId>) {
+    fn move_rows(&mut self, rows: u32, node: &mut NodeId, to: Option<NodeId>) {
         if let Some(to) = to.filter(|to| to != node) {
             if let Some(load) = self.loads.get_mut(node) {
                 *load -= rows;
@@ -229,79 +242,79 @@ impl Bounded {
 
 /// Keeps the rows of a key together during one pass over all rows.
 #[derive(Debug)]
-pub struct Rows<'a> {
+pub struct KeyGroups<'a> {
     repeated: &'a [(u64, u32)],
     /// The node of each repeated key that the pass has met.
-    homes: &'a mut Vec<Option<NodeId>>,
+    group_owners: &'a mut Vec<Option<NodeId>>,
 }
 
-enum Row {
+enum Occurrence {
     /// First occurrence, with the key's total row count.
     First(u32),
     /// Its key was placed here.
     Later(NodeId),
 }
 
-impl<'a> Rows<'a> {
+impl<'a> KeyGroups<'a> {
     /// Resumes a pass; `group_owners` is empty at its start.
-    pub fn new(keys: &'a KeySet, homes: &'a mut Vec<Option<NodeId>>) -> Self {
-        homes.resize(keys.repeated().len(), None);
-        Self { repeated: keys.repeated(), homes }
+    pub fn new(keys: &'a KeySet, group_owners: &'a mut Vec<Option<NodeId>>) -> Self {
+        group_owners.resize(keys.repeated().len(), None);
+        Self { repeated: keys.repeated(), group_owners }
     }
 
     fn find(&self, position: u64) -> Option<usize> {
         self.repeated.binary_search_by_key(&position, |(at, _)| *at).ok()
     }
 
-    fn of(&self, position: u64) -> Row {
-        let Some(at) = self.find(position) else { return Row::First(1) };
-        self.homes[at].map_or(Row::First(self.repeated[at].1), Row::Later)
+    fn occurrence(&self, position: u64) -> Occurrence {
+        let Some(at) = self.find(position) else { return Occurrence::First(1) };
+        self.group_owners[at].map_or(Occurrence::First(self.repeated[at].1), Occurrence::Later)
     }
 
-    fn note(&mut self, position: u64, node: NodeId) {
+    fn record(&mut self, position: u64, node: NodeId) {
         if let Some(at) = self.find(position) {
-            self.homes[at] = Some(node);
+            self.group_owners[at] = Some(node);
         }
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Settling {
+pub struct RebalanceProgress {
     bound: u32,
     /// Nodes that held no keys, sorted.
-    fresh: Vec<NodeId>,
+    new_nodes: Vec<NodeId>,
     counted: bool,
     /// Cursor of the forward pass; `shed_cursor` then runs backwards.
     next: usize,
-    newest: usize,
-    homes: Vec<Option<NodeId>>,
+    shed_cursor: usize,
+    group_owners: Vec<Option<NodeId>>,
 }
 
-impl Settling {
+impl RebalanceProgress {
     /// How many keys have been reconsidered.
     #[must_use]
-    pub fn done(&self) -> usize {
+    pub fn processed(&self) -> usize {
         self.next
     }
 }
 
 impl Placement for Bounded {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
-        self.ring.owners(spot, count)
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
+        self.ring.owners(key, count)
     }
 
     fn share(&self, node: NodeId) -> u32 {
         self.ring.share(node)
     }
 
-    fn bytes(&self) -> u64 {
-        self.ring.bytes() + 4 * self.loads.len() as u64
+    fn memory_bytes(&self) -> u64 {
+        self.ring.memory_bytes() + 4 * self.loads.len() as u64
     }
 
-    fn join(&mut self, place: &Place<'_>) {
+    fn join(&mut self, spec: &NodeSpec<'_>) {
         // Weights are ignored: all nodes share one bound.
-        self.ring.join(&Place { weight: 100, ..place.clone() });
-        self.loads.entry(place.node).or_default();
+        self.ring.join(&NodeSpec { weight: 100, ..spec.clone() });
+        self.loads.entry(spec.node).or_default();
     }
 
     fn leave(&mut self, node: NodeId) {
@@ -313,55 +326,55 @@ impl Placement for Bounded {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::keys::Filling;
+    use crate::keys::KeySetBuilder;
     use alloc::format;
 
-    fn settle(ring: &mut Bounded, keys: &KeySet, held: &mut [NodeId]) {
-        let (mut at_once, mut kept) = (ring.clone(), held.to_vec());
-        let mut settling = at_once.settling(&kept);
-        assert!(at_once.settle(&mut settling, keys, &mut kept, &mut u64::MAX.clone()));
-        let mut settling = ring.settling(held);
+    fn rebalance(ring: &mut Bounded, keys: &KeySet, assignments: &mut [NodeId]) {
+        let (mut at_once, mut expected) = (ring.clone(), assignments.to_vec());
+        let mut progress = at_once.begin_rebalance(&expected);
+        assert!(at_once.rebalance(&mut progress, keys, &mut expected, &mut u64::MAX.clone()));
+        let mut progress = ring.begin_rebalance(assignments);
         let mut parts = 0;
-        while !ring.settle(&mut settling, keys, held, &mut 5_000) {
+        while !ring.rebalance(&mut progress, keys, assignments, &mut 5_000) {
             parts += 1;
         }
-        assert!(parts > 10 && *held == kept && *ring == at_once);
+        assert!(parts > 10 && *assignments == expected && *ring == at_once);
     }
 
     #[test]
     fn no_node_is_ever_above_the_bound() {
-        for over in [10, 25, 50, 100] {
-            let mut ring = Bounded::new(1, over);
+        for slack_percent in [10, 25, 50, 100] {
+            let mut ring = Bounded::new(1, slack_percent);
             for number in 0..50 {
                 let name = format!("n{number}");
-                ring.join(&Place { node: NodeId(number), name: &name, weight: 100 });
+                ring.join(&NodeSpec { node: NodeId(number), name: &name, weight: 100 });
             }
-            let mut keys = Filling::default();
+            let mut keys = KeySetBuilder::default();
             assert!((0..20_000).all(|number| keys.push(format!("k{number}").as_bytes())));
             let keys = keys.finish();
             let positions = keys.positions();
             let bound = ring.bound(20_000);
-            let mut held: Vec<NodeId> =
-                positions.iter().filter_map(|at| ring.take(*at, bound)).collect();
-            assert_eq!(held.len(), positions.len());
-            let check = |ring: &Bounded, held: &[NodeId]| {
+            let mut assignments: Vec<NodeId> =
+                positions.iter().filter_map(|at| ring.assign_key(*at, bound)).collect();
+            assert_eq!(assignments.len(), positions.len());
+            let check = |ring: &Bounded, assignments: &[NodeId]| {
                 let bound = ring.bound(20_000);
                 let mut counts = BTreeMap::new();
-                for node in held {
+                for node in assignments {
                     *counts.entry(*node).or_insert(0) += 1;
                 }
                 assert!(counts.values().all(|count| *count <= bound), "{bound}: {counts:?}");
                 assert!(counts.iter().all(|(node, count)| ring.loads().get(node) == Some(count)));
             };
-            check(&ring, &held);
+            check(&ring, &assignments);
             ring.leave(NodeId(7));
-            settle(&mut ring, &keys, &mut held);
-            check(&ring, &held);
-            assert!(!held.contains(&NodeId(7)));
-            ring.join(&Place { node: NodeId(99), name: "n99", weight: 100 });
-            settle(&mut ring, &keys, &mut held);
-            check(&ring, &held);
+            rebalance(&mut ring, &keys, &mut assignments);
+            check(&ring, &assignments);
+            assert!(!assignments.contains(&NodeId(7)));
+            ring.join(&NodeSpec { node: NodeId(99), name: "n99", weight: 100 });
+            rebalance(&mut ring, &keys, &mut assignments);
+            check(&ring, &assignments);
         }
-        assert_eq!(Bounded::new(1, 25).take(5, 1), None);
+        assert_eq!(Bounded::new(1, 25).assign_key(5, 1), None);
     }
 }

@@ -4,7 +4,7 @@
 //! can be removed, so the last node takes over the number of a node that leaves from the middle,
 //! which moves twice as many keys.
 
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
@@ -38,9 +38,9 @@ impl Jump {
 }
 
 impl Placement for Jump {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
+    fn owners(&self, hashed: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
-        let (len, mut key) = (self.nodes.len() as u32, spot.position);
+        let (len, mut key) = (self.nodes.len() as u32, hashed.position);
         // Rehash the key for each further replica.
         for _ in 0..64 * count {
             if len == 0 || owners.len() >= count.min(len as usize) {
@@ -53,21 +53,21 @@ impl Placement for Jump {
         owners
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        self.nodes.get(jump(spot.position, self.nodes.len() as u32) as usize).copied()
+    fn owner(&self, hashed: HashedKey<'_>) -> Option<NodeId> {
+        self.nodes.get(jump(hashed.position, self.nodes.len() as u32) as usize).copied()
     }
 
     fn share(&self, node: NodeId) -> u32 {
         if self.nodes.contains(&node) { 1_000_000 / self.nodes.len() as u32 } else { 0 }
     }
 
-    fn bytes(&self) -> u64 {
+    fn memory_bytes(&self) -> u64 {
         4 + 4 * self.nodes.len() as u64
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        if !self.nodes.contains(&place.node) {
-            self.nodes.push(place.node);
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        if !self.nodes.contains(&spec.node) {
+            self.nodes.push(spec.node);
         }
     }
 
@@ -91,11 +91,11 @@ mod tests {
     }
 
     #[test]
-    fn a_new_bucket_takes_and_nothing_else_moves() {
+    fn keys_move_only_to_new_bucket() {
         for buckets in 1..200 {
             for key in 0..200 {
-                let (was, is) = (jump(mix(key), buckets), jump(mix(key), buckets + 1));
-                assert!(was == is || is == buckets);
+                let (before, after) = (jump(mix(key), buckets), jump(mix(key), buckets + 1));
+                assert!(before == after || after == buckets);
             }
         }
     }

@@ -1,8 +1,8 @@
 //! Compact storage for many keys and their hashes.
 
-use super::Spot;
+use super::HashedKey;
 use alloc::vec::Vec;
-use shardlab_base::hash::Family;
+use shardlab_base::hash::HashFunction;
 
 /// Keys in insertion order; duplicates are allowed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -10,31 +10,31 @@ pub struct KeySet {
     bytes: Vec<u8>,
     ends: Vec<u32>,
     positions: Vec<u64>,
-    ordered: Vec<u32>,
+    sorted_sample: Vec<u32>,
     density: Vec<u32>,
     distinct: u64,
-    hottest: u64,
+    max_frequency: u64,
     repeated: Vec<(u64, u32)>,
 }
 
-const SAMPLE: usize = 4_096;
+const SAMPLE_SIZE: usize = 4_096;
 
 /// Limit on the total size of all keys.
-pub const BYTES_MAX: usize = 256 << 20;
+pub const MAX_KEY_BYTES: usize = 256 << 20;
 
-pub const STRETCHES: usize = 360;
+pub const DENSITY_BUCKETS: usize = 360;
 
 #[must_use]
-pub fn stretch(position: u64) -> usize {
-    ((u128::from(position) * STRETCHES as u128) >> 64) as usize
+pub fn density_bucket(position: u64) -> usize {
+    ((u128::from(position) * DENSITY_BUCKETS as u128) >> 64) as usize
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Filling {
+pub struct KeySetBuilder {
     set: KeySet,
 }
 
-impl Filling {
+impl KeySetBuilder {
     #[must_use]
     pub fn len(&self) -> usize {
         self.set.len()
@@ -48,33 +48,34 @@ impl Filling {
     /// Returns false if the key would exceed `MAX_KEY_BYTES`.
     pub fn push(&mut self, key: &[u8]) -> bool {
         let set = &mut self.set;
-        if set.bytes.len() + key.len() > BYTES_MAX {
+        if set.bytes.len() + key.len() > MAX_KEY_BYTES {
             return false;
         }
-        let position = Family::Xxh3.of(key);
+        let position = HashFunction::Xxh3.hash_bytes(key);
         set.bytes.extend_from_slice(key);
         set.ends.push(set.bytes.len() as u32);
         set.positions.push(position);
         if set.density.is_empty() {
-            set.density.resize(STRETCHES, 0);
+            set.density.resize(DENSITY_BUCKETS, 0);
         }
-        set.density[stretch(position)] += 1;
+        set.density[density_bucket(position)] += 1;
         true
     }
 
     #[must_use]
     pub fn finish(self) -> KeySet {
         let mut set = self.set;
-        let step = set.len().div_ceil(SAMPLE).max(1);
-        let mut ordered: Vec<u32> = (0..set.len() as u32).step_by(step).collect();
-        ordered.sort_unstable_by(|one, two| set.key(*one as usize).cmp(set.key(*two as usize)));
-        set.ordered = ordered;
+        let step = set.len().div_ceil(SAMPLE_SIZE).max(1);
+        let mut sorted_sample: Vec<u32> = (0..set.len() as u32).step_by(step).collect();
+        sorted_sample
+            .sort_unstable_by(|one, two| set.key(*one as usize).cmp(set.key(*two as usize)));
+        set.sorted_sample = sorted_sample;
         // Equal keys have equal hashes.
         let mut positions = set.positions.clone();
         positions.sort_unstable();
         for same in positions.chunk_by(|one, other| one == other) {
             set.distinct += 1;
-            set.hottest = set.hottest.max(same.len() as u64);
+            set.max_frequency = set.max_frequency.max(same.len() as u64);
             if same.len() > 1 {
                 set.repeated.push((same[0], same.len() as u32));
             }
@@ -96,8 +97,8 @@ impl KeySet {
     }
 
     #[must_use]
-    pub fn hottest(&self) -> u64 {
-        self.hottest
+    pub fn max_frequency(&self) -> u64 {
+        self.max_frequency
     }
 
     /// Sorted (hash, count) pairs of duplicated keys.
@@ -118,15 +119,16 @@ impl KeySet {
 
     /// Empty if `index` is out of range.
     #[must_use]
-    pub fn key(&self, at: usize) -> &[u8] {
-        let from = at.checked_sub(1).and_then(|before| self.ends.get(before)).map_or(0, |end| *end);
-        let to = self.ends.get(at).map_or(from, |end| *end);
+    pub fn key(&self, index: usize) -> &[u8] {
+        let from =
+            index.checked_sub(1).and_then(|before| self.ends.get(before)).map_or(0, |end| *end);
+        let to = self.ends.get(index).map_or(from, |end| *end);
         &self.bytes[from as usize..to as usize]
     }
 
     #[must_use]
-    pub fn spot(&self, at: usize) -> Spot<'_> {
-        Spot { position: self.positions[at], key: self.key(at) }
+    pub fn hashed_key(&self, index: usize) -> HashedKey<'_> {
+        HashedKey { position: self.positions[index], key: self.key(index) }
     }
 
     /// Key hashes in insertion order.
@@ -136,12 +138,12 @@ impl KeySet {
     }
 
     pub fn iter(&self) -> impl ExactSizeIterator<Item = &[u8]> {
-        (0..self.len()).map(|at| self.key(at))
+        (0..self.len()).map(|index| self.key(index))
     }
 
     /// Indexes of a sample of keys, in key order.
     #[must_use]
-    pub fn ordered(&self) -> &[u32] {
-        &self.ordered
+    pub fn sorted_sample(&self) -> &[u32] {
+        &self.sorted_sample
     }
 }

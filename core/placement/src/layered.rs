@@ -4,17 +4,17 @@
 //! or hash.
 
 use super::list::part;
-use super::table::Table;
-use super::{Owners, Place, Placement, Spot};
+use super::table::PartitionTable;
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::hash::Family;
+use shardlab_base::hash::HashFunction;
 use shardlab_base::hash::tagged;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Cut {
+pub enum PartitionMethod {
     /// One partition per value, plus a default partition.
     Values(Rc<[Rc<str>]>),
     /// Range partitions with these lower bounds, plus one below the first.
@@ -23,27 +23,29 @@ pub enum Cut {
     Hash(u32),
 }
 
-tagged!(Cut {
+tagged!(PartitionMethod {
     0 Values(a),
     1 From(a),
     2 Hash(a),
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Level {
+pub struct PartitionLevel {
     pub column: Rc<str>,
     /// Zero-based key part; `None` uses the whole key.
     pub part: Option<u32>,
-    pub cut: Cut,
+    pub method: PartitionMethod,
 }
 
-impl Level {
+impl PartitionLevel {
     /// Number of partitions; at least 1.
     #[must_use]
     pub fn len(&self) -> u32 {
-        match &self.cut {
-            Cut::Values(values) | Cut::From(values) => values.len() as u32 + 1,
-            Cut::Hash(count) => (*count).max(1),
+        match &self.method {
+            PartitionMethod::Values(values) | PartitionMethod::From(values) => {
+                values.len() as u32 + 1
+            }
+            PartitionMethod::Hash(count) => (*count).max(1),
         }
     }
 
@@ -55,13 +57,17 @@ impl Level {
     /// Which of its partitions a value belongs to.
     #[must_use]
     pub fn find(&self, value: &[u8]) -> u32 {
-        match &self.cut {
-            Cut::Values(values) => {
+        match &self.method {
+            PartitionMethod::Values(values) => {
                 let at = values.iter().position(|known| known.as_bytes() == value);
                 at.unwrap_or(values.len()) as u32
             }
-            Cut::From(values) => values.partition_point(|from| from.as_bytes() <= value) as u32,
-            Cut::Hash(count) => (Family::Xxh3.of(value) % u64::from((*count).max(1))) as u32,
+            PartitionMethod::From(values) => {
+                values.partition_point(|from| from.as_bytes() <= value) as u32
+            }
+            PartitionMethod::Hash(count) => {
+                (HashFunction::Xxh3.hash_bytes(value) % u64::from((*count).max(1))) as u32
+            }
         }
     }
 
@@ -72,28 +78,28 @@ impl Level {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layered {
-    levels: Rc<[Level]>,
-    table: Table,
+    levels: Rc<[PartitionLevel]>,
+    table: PartitionTable,
 }
 
-pub const PARTITIONS_MAX: u32 = 65_536;
+pub const MAX_PARTITIONS: u32 = 65_536;
 
 impl Layered {
     #[must_use]
-    pub fn new(levels: &Rc<[Level]>) -> Self {
+    pub fn new(levels: &Rc<[PartitionLevel]>) -> Self {
         let count = levels.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
-        Self { levels: levels.clone(), table: Table::new(count.min(PARTITIONS_MAX)) }
+        Self { levels: levels.clone(), table: PartitionTable::new(count.min(MAX_PARTITIONS)) }
     }
 
     /// The levels, the outermost first.
     #[must_use]
-    pub fn levels(&self) -> &[Level] {
+    pub fn levels(&self) -> &[PartitionLevel] {
         &self.levels
     }
 
     #[must_use]
-    pub fn pieces(&self) -> &[NodeId] {
-        self.table.pieces()
+    pub fn partition_owners(&self) -> &[NodeId] {
+        self.table.partitions()
     }
 
     #[must_use]
@@ -102,21 +108,21 @@ impl Layered {
         for level in &*self.levels {
             number = number * level.len() as usize + level.find(level.value(key)) as usize;
         }
-        number % self.table.pieces().len()
+        number % self.table.partitions().len()
     }
 
     /// Counts the nodes that a key range can touch. A level is pruned if its column is in the
     /// bounds' common prefix.
     #[must_use]
-    pub fn between(&self, from: &[u8], to: &[u8]) -> usize {
-        let alike = from.split(|byte| *byte == b':').zip(to.split(|byte| *byte == b':'));
-        let alike = alike.take_while(|(from, to)| from == to).count();
-        let known = |level: &Level| {
-            let part = level.part.filter(|part| (*part as usize) < alike)?;
+    pub fn nodes_in_range(&self, from: &[u8], to: &[u8]) -> usize {
+        let common_prefix = from.split(|byte| *byte == b':').zip(to.split(|byte| *byte == b':'));
+        let common_prefix = common_prefix.take_while(|(from, to)| from == to).count();
+        let known = |level: &PartitionLevel| {
+            let part = level.part.filter(|part| (*part as usize) < common_prefix)?;
             Some(level.find(super::list::part(from, part as usize)) as usize)
         };
         let known: Vec<Option<usize>> = self.levels.iter().map(known).collect();
-        let can = |partition: &usize| {
+        let may_match = |partition: &usize| {
             let mut number = *partition;
             self.levels.iter().zip(&known).rev().all(|(level, known)| {
                 let at = number % level.len() as usize;
@@ -124,26 +130,26 @@ impl Layered {
                 known.is_none_or(|known| known == at)
             })
         };
-        let pieces = self.table.pieces();
-        let nodes = (0..pieces.len()).filter(can).map(|at| pieces[at]);
+        let partition_owners = self.table.partitions();
+        let nodes = (0..partition_owners.len()).filter(may_match).map(|at| partition_owners[at]);
         nodes.collect::<BTreeSet<NodeId>>().len()
     }
 
-    pub fn give(&mut self, partition: usize, node: NodeId) {
-        self.table.give(partition, node);
+    pub fn assign(&mut self, partition: usize, node: NodeId) {
+        self.table.assign(partition, node);
     }
 }
 
 impl Placement for Layered {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
-        self.table.owners(self.partition(spot.key), count)
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
+        self.table.owners(self.partition(key.key), count)
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        self.table.node(self.partition(spot.key))
+    fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
+        self.table.node(self.partition(key.key))
     }
 
-    fn reads_keys(&self) -> bool {
+    fn needs_key_bytes(&self) -> bool {
         true
     }
 
@@ -151,16 +157,18 @@ impl Placement for Layered {
         self.table.share(node)
     }
 
-    fn bytes(&self) -> u64 {
-        let names = self.levels.iter().map(|level| match &level.cut {
-            Cut::Values(values) | Cut::From(values) => values.iter().map(|v| v.len() as u64).sum(),
-            Cut::Hash(_) => 4,
+    fn memory_bytes(&self) -> u64 {
+        let names = self.levels.iter().map(|level| match &level.method {
+            PartitionMethod::Values(values) | PartitionMethod::From(values) => {
+                values.iter().map(|v| v.len() as u64).sum()
+            }
+            PartitionMethod::Hash(_) => 4,
         });
-        self.table.bytes() + names.sum::<u64>()
+        self.table.memory_bytes() + names.sum::<u64>()
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        self.table.join(place.node, place.weight);
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        self.table.join(spec.node, spec.weight);
     }
 
     fn leave(&mut self, node: NodeId) {

@@ -25,19 +25,20 @@ extern crate alloc;
 
 pub mod anchor;
 pub mod bounded;
-pub mod choice;
 pub mod column;
 pub mod directory;
+pub mod explain;
+pub mod failure_domain;
+pub mod job;
 pub mod jump;
 pub mod keys;
-pub mod laid;
 pub mod layered;
 pub mod list;
 pub mod maglev;
+pub mod manual_ring;
+pub mod map;
 pub mod modulo;
 pub mod owners;
-pub mod placed;
-pub mod placing;
 pub mod preset;
 pub mod probe;
 pub mod prune;
@@ -45,24 +46,23 @@ pub mod range;
 pub mod rebalance;
 pub mod rendezvous;
 pub mod ring;
-pub mod site;
+pub mod shard_key;
 pub mod skeleton;
 pub mod slots;
 pub mod strategy;
 pub mod table;
-pub mod way;
 
 pub use anchor::Anchor;
 pub use bounded::Bounded;
 pub use directory::Directory;
 pub use jump::Jump;
-pub use laid::Laid;
-pub use layered::{Layered, Level};
+pub use layered::{Layered, PartitionLevel};
 pub use list::List;
 pub use maglev::Maglev;
+pub use manual_ring::ManualRing;
+pub use map::PlacementMap;
 pub use modulo::Modulo;
 pub use owners::Owners;
-pub use placed::Placed;
 pub use probe::MultiProbe;
 pub use range::Range;
 pub use rendezvous::Rendezvous;
@@ -74,10 +74,10 @@ pub use strategy::Strategy;
 use alloc::vec::Vec;
 use keys::KeySet;
 use shardlab_base::NodeId;
-use shardlab_base::hash::Family;
+use shardlab_base::hash::HashFunction;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place<'a> {
+pub struct NodeSpec<'a> {
     pub node: NodeId,
     /// Hashed instead of the ID, because names are stable across runs.
     pub name: &'a str,
@@ -86,41 +86,48 @@ pub struct Place<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Spot<'k> {
+pub struct HashedKey<'k> {
     /// XXH3 hash of `key`.
     pub position: u64,
     pub key: &'k [u8],
 }
 
-impl<'k> Spot<'k> {
+impl<'k> HashedKey<'k> {
     #[must_use]
-    pub fn of(key: &'k [u8]) -> Self {
-        Self { position: Family::Xxh3.of(key), key }
+    pub fn new(key: &'k [u8]) -> Self {
+        Self { position: HashFunction::Xxh3.hash_bytes(key), key }
     }
 }
 
 pub trait Placement {
     /// Up to `count` distinct replicas, primary first.
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners;
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners;
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        self.owners(spot, 1).as_slice().first().copied()
+    fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
+        self.owners(key, 1).as_slice().first().copied()
     }
 
     /// Whether lookups use the key's bytes and not only its hash.
-    fn reads_keys(&self) -> bool {
+    fn needs_key_bytes(&self) -> bool {
         false
     }
 
     /// Appends the owner of each key in `range`, or `NodeId::WORLD` if it has none. A trait method,
     /// so that the loop is monomorphized per strategy.
-    fn place(&self, keys: &KeySet, range: core::ops::Range<usize>, held: &mut Vec<NodeId>) {
-        let node = |spot| self.owner(spot).unwrap_or(NodeId::WORLD);
-        if self.reads_keys() {
-            held.extend(range.map(|at| node(keys.spot(at))));
+    fn place_keys(
+        &self,
+        keys: &KeySet,
+        range: core::ops::Range<usize>,
+        assignments: &mut Vec<NodeId>,
+    ) {
+        let node = |key| self.owner(key).unwrap_or(NodeId::WORLD);
+        if self.needs_key_bytes() {
+            assignments.extend(range.map(|at| node(keys.hashed_key(at))));
         } else {
             let positions = keys.positions()[range].iter();
-            held.extend(positions.map(|position| node(Spot { position: *position, key: &[] })));
+            assignments.extend(
+                positions.map(|position| node(HashedKey { position: *position, key: &[] })),
+            );
         }
     }
 
@@ -129,10 +136,10 @@ pub trait Placement {
     fn share(&self, node: NodeId) -> u32;
 
     /// Size of the routing state.
-    fn bytes(&self) -> u64;
+    fn memory_bytes(&self) -> u64;
 
     /// Adds a node, or updates its weight.
-    fn join(&mut self, place: &Place<'_>);
+    fn join(&mut self, spec: &NodeSpec<'_>);
 
     fn leave(&mut self, node: NodeId);
 }

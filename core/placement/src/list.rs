@@ -2,7 +2,7 @@
 //!
 //! Suits data residency and locality, but does not balance load.
 
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -23,15 +23,15 @@ pub fn part(key: &[u8], number: usize) -> &[u8] {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct List {
     /// (value, node name) pairs.
-    wanted: Rc<[(Rc<str>, Rc<str>)]>,
+    configured: Rc<[(Rc<str>, Rc<str>)]>,
     values: Vec<(Rc<str>, NodeId)>,
     nodes: Vec<NodeId>,
 }
 
 impl List {
     #[must_use]
-    pub fn new(wanted: &Rc<[(Rc<str>, Rc<str>)]>) -> Self {
-        Self { wanted: wanted.clone(), values: Vec::new(), nodes: Vec::new() }
+    pub fn new(configured: &Rc<[(Rc<str>, Rc<str>)]>) -> Self {
+        Self { configured: configured.clone(), values: Vec::new(), nodes: Vec::new() }
     }
 
     /// The values that have a node.
@@ -40,9 +40,9 @@ impl List {
         &self.values
     }
 
-    pub fn give(&mut self, value: &[u8], node: NodeId) {
-        match self.values.iter_mut().find(|(known, _)| known.as_bytes() == value) {
-            Some(known) => known.1 = node,
+    pub fn assign(&mut self, value: &[u8], node: NodeId) {
+        match self.values.iter_mut().find(|(entry, _)| entry.as_bytes() == value) {
+            Some(entry) => entry.1 = node,
             None => {
                 if let Ok(text) = core::str::from_utf8(value) {
                     self.values.push((text.into(), node));
@@ -53,48 +53,48 @@ impl List {
 }
 
 impl Placement for List {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
-        let Some(first) = self.owner(spot) else { return owners };
+        let Some(first) = self.owner(key) else { return owners };
         let at = self.nodes.iter().position(|node| *node == first).unwrap_or(0);
         owners.fill(&self.nodes, at, count.min(self.nodes.len()));
         owners
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        let value = first_part(spot.key);
-        let listed = self.values.iter().find(|(known, _)| known.as_bytes() == value);
+    fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
+        let value = first_part(key.key);
+        let listed = self.values.iter().find(|(entry, _)| entry.as_bytes() == value);
         listed.map(|(_, node)| *node).or(self.nodes.first().copied())
     }
 
-    fn reads_keys(&self) -> bool {
+    fn needs_key_bytes(&self) -> bool {
         true
     }
 
     fn share(&self, node: NodeId) -> u32 {
-        let own = self.values.iter().filter(|(_, owner)| *owner == node).count() as u64;
-        (own * 1_000_000 / self.values.len().max(1) as u64) as u32
+        let owned = self.values.iter().filter(|(_, owner)| *owner == node).count() as u64;
+        (owned * 1_000_000 / self.values.len().max(1) as u64) as u32
     }
 
-    fn bytes(&self) -> u64 {
+    fn memory_bytes(&self) -> u64 {
         self.values.iter().map(|(value, _)| 4 + value.len() as u64).sum()
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        if !self.nodes.contains(&place.node) {
-            self.nodes.push(place.node);
-            let wanted = self.wanted.clone();
-            for (value, _) in wanted.iter().filter(|(_, name)| **name == *place.name) {
-                self.give(value.as_bytes(), place.node);
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        if !self.nodes.contains(&spec.node) {
+            self.nodes.push(spec.node);
+            let configured = self.configured.clone();
+            for (value, _) in configured.iter().filter(|(_, name)| **name == *spec.name) {
+                self.assign(value.as_bytes(), spec.node);
             }
         }
     }
 
     fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|other| *other != node);
-        let mut heirs = self.nodes.iter().cycle();
+        let mut successors = self.nodes.iter().cycle();
         for (_, owner) in self.values.iter_mut().filter(|(_, owner)| *owner == node) {
-            *owner = heirs.next().copied().unwrap_or(NodeId::WORLD);
+            *owner = successors.next().copied().unwrap_or(NodeId::WORLD);
         }
         self.values.retain(|(_, owner)| *owner != NodeId::WORLD);
     }

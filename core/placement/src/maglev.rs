@@ -5,115 +5,116 @@
 //! membership change rebuilds the table and moves slightly more slots than necessary, fewer in
 //! larger tables.
 
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::hash::Family;
+use shardlab_base::hash::HashFunction;
 
 const FREE: u32 = u32::MAX;
 
 /// Builds a table of node indexes from each node's (offset, skip) and weight. `size` must be prime.
 #[must_use]
-pub fn fill(size: u32, orders: &[(u32, u32)], weights: &[u32]) -> Vec<u32> {
-    let mut filling = Filling::new(size, orders, weights);
+pub fn populate(size: u32, permutations: &[(u32, u32)], weights: &[u32]) -> Vec<u32> {
+    let mut builder = TableBuilder::new(size, permutations, weights);
     let mut work = u64::MAX;
-    while !filling.step(&mut work) {}
-    filling.table
+    while !builder.step(&mut work) {}
+    builder.table
 }
 
 /// Larger tables do not fit in the CPU cache.
-const SMALL: u32 = 1 << 18;
+const BITMAP_THRESHOLD: u32 = 1 << 18;
 
 /// Populates a table incrementally; five million slots take about a second.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Filling {
+struct TableBuilder {
     table: Vec<u32>,
     /// Occupancy bitmap, which stays in cache when the table does not. Empty for small tables.
     taken: Vec<u64>,
     skips: Vec<u32>,
     weights: Vec<u32>,
-    heaviest: u32,
-    even: bool,
+    max_weight: u32,
+    equal_weights: bool,
     /// Each node's next slot to probe.
     next: Vec<u32>,
     credit: Vec<u32>,
     /// The node whose turn is next.
     node: usize,
-    left: u32,
+    free_slots: u32,
 }
 
-impl Filling {
-    fn new(size: u32, orders: &[(u32, u32)], weights: &[u32]) -> Self {
-        let heaviest = weights.iter().copied().max().unwrap_or(0);
-        let empty = orders.is_empty() || heaviest == 0;
+impl TableBuilder {
+    fn new(size: u32, permutations: &[(u32, u32)], weights: &[u32]) -> Self {
+        let max_weight = weights.iter().copied().max().unwrap_or(0);
+        let empty = permutations.is_empty() || max_weight == 0;
         Self {
             table: alloc::vec![FREE; size as usize],
-            taken: alloc::vec![0; if size > SMALL { (size as usize).div_ceil(64) } else { 0 }],
-            skips: orders.iter().map(|(_, skip)| *skip).collect(),
+            taken: alloc::vec![0; if size > BITMAP_THRESHOLD { (size as usize).div_ceil(64) } else { 0 }],
+            skips: permutations.iter().map(|(_, skip)| *skip).collect(),
             weights: weights.to_vec(),
-            heaviest,
-            even: weights.iter().all(|weight| *weight == heaviest),
-            next: orders.iter().map(|(offset, _)| offset % size.max(1)).collect(),
-            credit: alloc::vec![0; orders.len()],
+            max_weight,
+            equal_weights: weights.iter().all(|weight| *weight == max_weight),
+            next: permutations.iter().map(|(offset, _)| offset % size.max(1)).collect(),
+            credit: alloc::vec![0; permutations.len()],
             node: 0,
-            left: if empty { 0 } else { size },
+            free_slots: if empty { 0 } else { size },
         }
     }
 
     /// Spends one unit of `work` per turn or probe. Returns true when the table is full.
     fn step(&mut self, work: &mut u64) -> bool {
         match self.taken.is_empty() {
-            true => self.turns::<false>(work),
-            false => self.turns::<true>(work),
+            true => self.fill_slots::<false>(work),
+            false => self.fill_slots::<true>(work),
         }
     }
 
     /// `BITS` selects the bitmap. Loop state is copied to locals to keep it in registers.
-    fn turns<const BITS: bool>(&mut self, work: &mut u64) -> bool {
+    fn fill_slots<const BITS: bool>(&mut self, work: &mut u64) -> bool {
         let Self { table, taken, skips, weights, next, credit, .. } = self;
-        let (size, heaviest, even) = (table.len() as u32, self.heaviest, self.even);
-        let (mut turn, mut left, mut budget) = (self.node, self.left, *work);
-        while left > 0 && budget > 0 {
+        let (size, max_weight, equal_weights) =
+            (table.len() as u32, self.max_weight, self.equal_weights);
+        let (mut turn, mut free_slots, mut budget) = (self.node, self.free_slots, *work);
+        while free_slots > 0 && budget > 0 {
             budget -= 1;
             let node = turn;
             turn = if node + 1 == skips.len() { 0 } else { node + 1 };
-            if !even {
-                credit[node] += weights.get(node).copied().unwrap_or(heaviest);
-                if credit[node] < heaviest {
+            if !equal_weights {
+                credit[node] += weights.get(node).copied().unwrap_or(max_weight);
+                if credit[node] < max_weight {
                     continue;
                 }
-                credit[node] -= heaviest;
+                credit[node] -= max_weight;
             }
-            let (skip, mut at, mut looks) = (skips[node], next[node], 0);
+            let (skip, mut at, mut probes) = (skips[node], next[node], 0);
             while if BITS {
                 taken[at as usize / 64] >> (at % 64) & 1 == 1
             } else {
                 table[at as usize] != FREE
             } {
-                looks += 1;
+                probes += 1;
                 at += skip;
                 if at >= size {
                     at -= size;
                 }
             }
-            budget = budget.saturating_sub(looks);
+            budget = budget.saturating_sub(probes);
             if BITS {
                 taken[at as usize / 64] |= 1 << (at % 64);
             }
             table[at as usize] = node as u32;
             at += skip;
             next[node] = if at >= size { at - size } else { at };
-            left -= 1;
+            free_slots -= 1;
         }
-        (self.node, self.left, *work) = (turn, left, budget);
-        left == 0
+        (self.node, self.free_slots, *work) = (turn, free_slots, budget);
+        free_slots == 0
     }
 }
 
 /// The smallest prime that is not below a number.
 #[must_use]
-pub fn prime_from(number: u32) -> u32 {
+pub fn next_prime(number: u32) -> u32 {
     let is_prime = |n: u32| n > 1 && (2..).take_while(|d| d * d <= n).all(|d| !n.is_multiple_of(d));
     (number.max(2)..).find(|n| is_prime(*n)).unwrap_or(2)
 }
@@ -123,16 +124,16 @@ pub struct Maglev {
     size: u32,
     nodes: Vec<(NodeId, String, u32)>,
     table: Vec<NodeId>,
-    filling: Option<Filling>,
+    builder: Option<TableBuilder>,
 }
 
 impl Maglev {
-    pub const SIZE: u32 = 65_537;
+    pub const DEFAULT_SIZE: u32 = 65_537;
 
     /// Rounds `size` up to a prime.
     #[must_use]
     pub fn new(size: u32) -> Self {
-        Self { size: prime_from(size), nodes: Vec::new(), table: Vec::new(), filling: None }
+        Self { size: next_prime(size), nodes: Vec::new(), table: Vec::new(), builder: None }
     }
 
     #[must_use]
@@ -141,35 +142,35 @@ impl Maglev {
     }
 
     /// Adds nodes with a single rebuild.
-    pub fn join_all(&mut self, places: &[Place<'_>]) {
-        self.join_later(places);
+    pub fn join_all(&mut self, specs: &[NodeSpec<'_>]) {
+        self.join_deferred(specs);
         self.finish();
     }
 
     /// The old table stays in use until `advance` finishes.
-    pub fn join_later(&mut self, places: &[Place<'_>]) {
-        for place in places {
-            self.nodes.retain(|(node, ..)| *node != place.node);
-            self.nodes.push((place.node, place.name.into(), place.weight.max(1)));
+    pub fn join_deferred(&mut self, specs: &[NodeSpec<'_>]) {
+        for spec in specs {
+            self.nodes.retain(|(node, ..)| *node != spec.node);
+            self.nodes.push((spec.node, spec.name.into(), spec.weight.max(1)));
         }
-        self.begin();
+        self.begin_rebuild();
     }
 
     /// The old table stays in use until `advance` finishes.
-    pub fn leave_later(&mut self, node: NodeId) {
+    pub fn leave_deferred(&mut self, node: NodeId) {
         self.nodes.retain(|(other, ..)| *other != node);
-        self.begin();
+        self.begin_rebuild();
     }
 
     /// Continues the rebuild until `work` is spent. Returns true when finished.
     pub fn advance(&mut self, work: &mut u64) -> bool {
-        let Some(filling) = &mut self.filling else { return true };
-        if !filling.step(work) {
+        let Some(builder) = &mut self.builder else { return true };
+        if !builder.step(work) {
             return false;
         }
         let nodes = &self.nodes;
-        self.table = filling.table.iter().map(|node| nodes[*node as usize].0).collect();
-        self.filling = None;
+        self.table = builder.table.iter().map(|node| nodes[*node as usize].0).collect();
+        self.builder = None;
         true
     }
 
@@ -178,40 +179,42 @@ impl Maglev {
         while !self.advance(&mut work) {}
     }
 
-    fn begin(&mut self) {
+    fn begin_rebuild(&mut self) {
         self.nodes.sort_by(|one, two| one.1.cmp(&two.1));
-        let orders: Vec<(u32, u32)> = self
+        let permutations: Vec<(u32, u32)> = self
             .nodes
             .iter()
             .map(|(_, name, _)| {
-                let (one, two) =
-                    (Family::Xxh3.of(name.as_bytes()), Family::Fnv1a.of(name.as_bytes()));
+                let (one, two) = (
+                    HashFunction::Xxh3.hash_bytes(name.as_bytes()),
+                    HashFunction::Fnv1a.hash_bytes(name.as_bytes()),
+                );
                 let size = u64::from(self.size);
                 ((one % size) as u32, (two % (size - 1) + 1) as u32)
             })
             .collect();
         let weights: Vec<u32> = self.nodes.iter().map(|(.., weight)| *weight).collect();
-        self.filling = None;
+        self.builder = None;
         if self.nodes.is_empty() {
             self.table = Vec::new();
         } else {
-            self.filling = Some(Filling::new(self.size, &orders, &weights));
+            self.builder = Some(TableBuilder::new(self.size, &permutations, &weights));
         }
     }
 }
 
 impl Placement for Maglev {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         if !self.table.is_empty() {
-            let first = (spot.position % u64::from(self.size)) as usize;
+            let first = (key.position % u64::from(self.size)) as usize;
             owners.fill(&self.table, first, count.min(self.nodes.len()));
         }
         owners
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        self.table.get((spot.position % u64::from(self.size)) as usize).copied()
+    fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
+        self.table.get((key.position % u64::from(self.size)) as usize).copied()
     }
 
     fn share(&self, node: NodeId) -> u32 {
@@ -219,16 +222,16 @@ impl Placement for Maglev {
         (slots * 1_000_000 / u64::from(self.size)) as u32
     }
 
-    fn bytes(&self) -> u64 {
+    fn memory_bytes(&self) -> u64 {
         4 * self.table.len() as u64 + 4 * self.nodes.len() as u64
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        self.join_all(core::slice::from_ref(place));
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        self.join_all(core::slice::from_ref(spec));
     }
 
     fn leave(&mut self, node: NodeId) {
-        self.leave_later(node);
+        self.leave_deferred(node);
         self.finish();
     }
 }
@@ -238,22 +241,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_table_of_the_paper() {
-        let orders = [(3, 4), (0, 2), (3, 1)];
-        assert_eq!(fill(7, &orders, &[100; 3]), [1, 0, 1, 0, 2, 2, 0]);
-        assert_eq!(fill(7, &[orders[0], orders[2]], &[100; 2]), [0, 0, 0, 0, 1, 1, 1]);
+    fn matches_paper_example() {
+        let permutations = [(3, 4), (0, 2), (3, 1)];
+        assert_eq!(populate(7, &permutations, &[100; 3]), [1, 0, 1, 0, 2, 2, 0]);
+        assert_eq!(
+            populate(7, &[permutations[0], permutations[2]], &[100; 2]),
+            [0, 0, 0, 0, 1, 1, 1]
+        );
     }
 
     #[test]
-    fn a_table_filled_in_parts_is_the_same() {
+    fn incremental_build_matches_full_build() {
         let names: Vec<String> = (1..60).map(|number| alloc::format!("n{number}")).collect();
-        let places: Vec<Place<'_>> = (0..)
+        let specs: Vec<NodeSpec<'_>> = (0..)
             .zip(&names)
-            .map(|(at, name)| Place { node: NodeId(at), name, weight: 100 + at % 3 })
+            .map(|(at, name)| NodeSpec { node: NodeId(at), name, weight: 100 + at % 3 })
             .collect();
         let (mut whole, mut parts) = (Maglev::new(5_000), Maglev::new(5_000));
-        whole.join_all(&places);
-        parts.join_later(&places);
+        whole.join_all(&specs);
+        parts.join_deferred(&specs);
         let mut steps = 0;
         while !parts.advance(&mut 1_000) {
             assert!(parts.table().is_empty());
@@ -261,23 +267,23 @@ mod tests {
         }
         assert!(steps > 5 && parts == whole);
         whole.leave(NodeId(3));
-        parts.leave_later(NodeId(3));
+        parts.leave_deferred(NodeId(3));
         while !parts.advance(&mut 1_000) {}
         assert_eq!(parts, whole);
     }
 
     #[test]
-    fn nodes_differ_by_one_slot_and_weights_are_turns() {
-        let orders: Vec<(u32, u32)> = (0..100).map(|n| (n * 613, n * 71 + 1)).collect();
-        let table = fill(65_537, &orders, &[100; 100]);
+    fn slot_counts_follow_weights() {
+        let permutations: Vec<(u32, u32)> = (0..100).map(|n| (n * 613, n * 71 + 1)).collect();
+        let table = populate(65_537, &permutations, &[100; 100]);
         for node in 0..100 {
             let slots = table.iter().filter(|owner| **owner == node).count();
             assert!((655..=656).contains(&slots), "{node}: {slots}");
         }
-        let table = fill(65_537, &orders[..2], &[100, 50]);
+        let table = populate(65_537, &permutations[..2], &[100, 50]);
         let light = table.iter().filter(|owner| **owner == 1).count();
         assert!(light.abs_diff(65_537 / 3) < 3, "{light}");
-        assert!(fill(7, &[], &[]).iter().all(|owner| *owner == FREE));
-        assert_eq!(prime_from(65_536), 65_537);
+        assert!(populate(7, &[], &[]).iter().all(|owner| *owner == FREE));
+        assert_eq!(next_prime(65_536), 65_537);
     }
 }

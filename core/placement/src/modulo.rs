@@ -2,7 +2,7 @@
 //!
 //! Evenly balanced, but growing from N to N+1 nodes moves N/(N+1) of the keys. Ignores weights.
 
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
@@ -12,17 +12,17 @@ pub struct Modulo {
 }
 
 impl Placement for Modulo {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         let len = self.nodes.len() as u64;
         if len > 0 {
-            owners.fill(&self.nodes, (spot.position % len) as usize, count);
+            owners.fill(&self.nodes, (key.position % len) as usize, count);
         }
         owners
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        let at = spot.position.checked_rem(self.nodes.len() as u64)?;
+    fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
+        let at = key.position.checked_rem(self.nodes.len() as u64)?;
         self.nodes.get(at as usize).copied()
     }
 
@@ -30,14 +30,14 @@ impl Placement for Modulo {
         if self.nodes.contains(&node) { 1_000_000 / self.nodes.len() as u32 } else { 0 }
     }
 
-    fn bytes(&self) -> u64 {
+    fn memory_bytes(&self) -> u64 {
         4 * self.nodes.len() as u64
     }
 
-    fn join(&mut self, place: &Place<'_>) {
+    fn join(&mut self, spec: &NodeSpec<'_>) {
         // Sorted, so that owners do not depend on join order.
-        if let Err(at) = self.nodes.binary_search(&place.node) {
-            self.nodes.insert(at, place.node);
+        if let Err(at) = self.nodes.binary_search(&spec.node) {
+            self.nodes.insert(at, spec.node);
         }
     }
 

@@ -31,9 +31,9 @@ impl Owners {
     }
 
     /// Appends `nodes` from index `first`, wrapping around, until there are `count` owners.
-    pub fn fill(&mut self, row: &[NodeId], first: usize, count: usize) {
-        let (before, behind) = row.split_at(first.min(row.len()));
-        for node in behind.iter().chain(before) {
+    pub fn fill(&mut self, nodes: &[NodeId], first: usize, count: usize) {
+        let (before, after) = nodes.split_at(first.min(nodes.len()));
+        for node in after.iter().chain(before) {
             if self.len() >= count {
                 break;
             }

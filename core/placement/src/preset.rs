@@ -2,8 +2,8 @@
 //!
 //! Their points depend on the whole membership, so each has its own join logic.
 
-use super::ring::{Circle, Ring};
-use super::{Owners, Place, Placement, Spot};
+use super::ring::{HashSpace, Ring};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,8 +16,8 @@ use shardlab_base::hash::md5;
 pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
     let memory: u128 = servers.iter().map(|(_, memory)| u128::from(*memory)).sum();
     let mut points = Vec::new();
-    for (number, (address, own)) in servers.iter().enumerate() {
-        let share = *own as f32 / memory.max(1) as f32;
+    for (number, (address, server_memory)) in servers.iter().enumerate() {
+        let share = *server_memory as f32 / memory.max(1) as f32;
         let digests = (f64::from(share) * 40.0 * servers.len() as f64) as f32 as u32;
         for digest in 0..digests {
             let bytes = md5(format!("{address}-{digest}").as_bytes());
@@ -31,15 +31,15 @@ pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Preset {
+pub struct PresetRing {
     ring: Ring,
     nodes: Vec<(NodeId, String, u32)>,
 }
 
-impl Preset {
+impl PresetRing {
     #[must_use]
-    pub fn new(circle: Circle) -> Self {
-        Self { ring: Ring::on(circle, 1), nodes: Vec::new() }
+    pub fn new(space: HashSpace) -> Self {
+        Self { ring: Ring::in_space(space, 1), nodes: Vec::new() }
     }
 
     #[must_use]
@@ -48,16 +48,15 @@ impl Preset {
     }
 
     /// Replaces the membership. Cassandra tokens are spaced evenly.
-    pub fn join_all(&mut self, places: &[Place<'_>]) {
-        self.nodes =
-            places.iter().map(|place| (place.node, place.name.into(), place.weight)).collect();
-        let count = places.len().max(1) as u128;
+    pub fn join_all(&mut self, specs: &[NodeSpec<'_>]) {
+        self.nodes = specs.iter().map(|spec| (spec.node, spec.name.into(), spec.weight)).collect();
+        let count = specs.len().max(1) as u128;
         let even = (0..)
-            .zip(places)
-            .map(|(number, place): (u128, _)| (((number << 64) / count) as u64, place.node));
-        self.ring = match self.ring.circle() {
-            Circle::Ketama => self.ketama(),
-            circle => Ring::of(circle, even.collect()),
+            .zip(specs)
+            .map(|(number, spec): (u128, _)| (((number << 64) / count) as u64, spec.node));
+        self.ring = match self.ring.space() {
+            HashSpace::Ketama => self.ketama(),
+            space => Ring::from_points(space, even.collect()),
         };
     }
 
@@ -69,46 +68,46 @@ impl Preset {
             .collect();
         let points = ketama_points(&servers).into_iter();
         let nodes = &self.nodes;
-        Ring::of(
-            Circle::Ketama,
+        Ring::from_points(
+            HashSpace::Ketama,
             points.map(|(point, at)| (u64::from(point) << 32, nodes[at].0)).collect(),
         )
     }
 }
 
-impl Placement for Preset {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
-        self.ring.owners(spot, count)
+impl Placement for PresetRing {
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
+        self.ring.owners(key, count)
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        self.ring.owner(spot)
+    fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
+        self.ring.owner(key)
     }
 
-    fn reads_keys(&self) -> bool {
-        self.ring.reads_keys()
+    fn needs_key_bytes(&self) -> bool {
+        self.ring.needs_key_bytes()
     }
 
     fn share(&self, node: NodeId) -> u32 {
         self.ring.share(node)
     }
 
-    fn bytes(&self) -> u64 {
-        self.ring.bytes()
+    fn memory_bytes(&self) -> u64 {
+        self.ring.memory_bytes()
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        let known = self.nodes.iter_mut().find(|(node, ..)| *node == place.node);
-        let new = known.is_none();
-        match known {
-            Some(known) => known.2 = place.weight,
-            None => self.nodes.push((place.node, place.name.into(), place.weight)),
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        let existing = self.nodes.iter_mut().find(|(node, ..)| *node == spec.node);
+        let new = existing.is_none();
+        match existing {
+            Some(existing) => existing.2 = spec.weight,
+            None => self.nodes.push((spec.node, spec.name.into(), spec.weight)),
         }
-        match self.ring.circle() {
-            Circle::Ketama => self.ring = self.ketama(),
+        match self.ring.space() {
+            HashSpace::Ketama => self.ring = self.ketama(),
             // Tokens ignore weight changes.
             _ if !new => {}
-            circle => {
+            space => {
                 // A new token bisects the widest arc.
                 let mut points = self.ring.points().to_vec();
                 let mut before = points.last().map_or(0, |(last, _)| *last);
@@ -123,16 +122,16 @@ impl Placement for Preset {
                     }
                     before = *point;
                 }
-                points.push((widest.1, place.node));
-                self.ring = Ring::of(circle, points);
+                points.push((widest.1, spec.node));
+                self.ring = Ring::from_points(space, points);
             }
         }
     }
 
     fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|(other, ..)| *other != node);
-        match self.ring.circle() {
-            Circle::Ketama => self.ring = self.ketama(),
+        match self.ring.space() {
+            HashSpace::Ketama => self.ring = self.ketama(),
             _ => self.ring.leave(node),
         }
     }
@@ -143,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ketama_lays_as_many_points_as_the_library() {
+    fn ketama_point_count_matches_libketama() {
         let equal = [("10.0.1.1:11211", 600), ("10.0.1.2:11211", 600), ("10.0.1.3:11211", 600)];
         assert_eq!(ketama_points(&equal).len(), 480);
         assert_eq!(ketama_points(&[]).len(), 0);
@@ -151,16 +150,16 @@ mod tests {
     }
 
     #[test]
-    fn tokens_lie_at_even_distances_and_a_new_one_halves_the_widest_arc() {
-        let mut ring = Preset::new(Circle::Cassandra);
+    fn new_token_bisects_widest_arc() {
+        let mut ring = PresetRing::new(HashSpace::Cassandra);
         let names = ["n1", "n2", "n3", "n4"];
-        let places: Vec<Place<'_>> = (0..)
+        let specs: Vec<NodeSpec<'_>> = (0..)
             .zip(names)
-            .map(|(number, name)| Place { node: NodeId(number), name, weight: 100 })
+            .map(|(number, name)| NodeSpec { node: NodeId(number), name, weight: 100 })
             .collect();
-        ring.join_all(&places);
+        ring.join_all(&specs);
         assert!((0..4).all(|node| ring.share(NodeId(node)) == 250_000));
-        ring.join(&Place { node: NodeId(9), name: "n5", weight: 100 });
+        ring.join(&NodeSpec { node: NodeId(9), name: "n5", weight: 100 });
         assert_eq!(ring.share(NodeId(9)), 125_000);
         ring.leave(NodeId(9));
         assert!((0..4).all(|node| ring.share(NodeId(node)) == 250_000));

@@ -4,7 +4,7 @@
 //! Peak load is about 1 + 1/(k-1) times the mean.
 
 use super::ring::Ring;
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
 
@@ -14,14 +14,14 @@ pub struct MultiProbe {
     probes: u32,
 }
 
-const SAMPLE: u64 = 20_000;
+const SHARE_SAMPLES: u64 = 20_000;
 
 const INDEX_BITS: u32 = 10;
 
 impl MultiProbe {
     #[must_use]
     pub fn new(probes: u32) -> Self {
-        Self { ring: Ring::new(1).indexed(INDEX_BITS), probes: probes.max(1) }
+        Self { ring: Ring::new(1).with_index_bits(INDEX_BITS), probes: probes.max(1) }
     }
 
     #[must_use]
@@ -37,19 +37,19 @@ impl MultiProbe {
 
     /// Owners of uniformly sampled hashes, for estimating shares.
     pub fn sample(&self) -> impl Iterator<Item = NodeId> {
-        (0..SAMPLE).filter_map(|number| self.ring.at(self.chosen(mix(number))))
+        (0..SHARE_SAMPLES).filter_map(|number| self.ring.owner_at(self.best_probe(mix(number))))
     }
 
     /// The probe position closest to its successor.
     #[must_use]
-    pub fn chosen(&self, position: u64) -> u64 {
+    pub fn best_probe(&self, position: u64) -> u64 {
         let mut best = (u64::MAX, position);
         for probe in 0..u64::from(self.probes) {
-            let place = mix(position.wrapping_add(probe.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
-            let distance = self.ring.distance(place);
+            let candidate = mix(position.wrapping_add(probe.wrapping_mul(0x9e37_79b9_7f4a_7c15)));
+            let distance = self.ring.distance(candidate);
             // Break ties by position, independent of probe order.
-            if distance < best.0 || (distance == best.0 && place < best.1) {
-                best = (distance, place);
+            if distance < best.0 || (distance == best.0 && candidate < best.1) {
+                best = (distance, candidate);
             }
         }
         best.1
@@ -57,26 +57,26 @@ impl MultiProbe {
 }
 
 impl Placement for MultiProbe {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
-        self.ring.from(self.chosen(spot.position), count)
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
+        self.ring.owners_from(self.best_probe(key.position), count)
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        self.ring.at(self.chosen(spot.position))
+    fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
+        self.ring.owner_at(self.best_probe(key.position))
     }
 
     /// Estimated by sampling.
     fn share(&self, node: NodeId) -> u32 {
         let hits = self.sample().filter(|owner| *owner == node).count() as u64;
-        (hits * 1_000_000 / SAMPLE) as u32
+        (hits * 1_000_000 / SHARE_SAMPLES) as u32
     }
 
-    fn bytes(&self) -> u64 {
+    fn memory_bytes(&self) -> u64 {
         12 * self.ring.points().len() as u64
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        self.ring.join(&Place { weight: 100, ..place.clone() });
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        self.ring.join(&NodeSpec { weight: 100, ..spec.clone() });
     }
 
     fn leave(&mut self, node: NodeId) {

@@ -2,7 +2,7 @@
 //!
 //! Each level is pruned by the conditions on its column. Hash levels are pruned only by equality.
 
-use super::layered::{Cut, Level};
+use super::layered::{PartitionLevel, PartitionMethod};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -10,14 +10,14 @@ use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Test {
+pub enum ColumnPredicate {
     In(Rc<[Rc<str>]>),
     AtLeast(Rc<str>),
     Below(Rc<str>),
     NotIn(Rc<[Rc<str>]>),
 }
 
-tagged!(Test {
+tagged!(ColumnPredicate {
     0 In(a),
     1 AtLeast(a),
     2 Below(a),
@@ -27,112 +27,122 @@ tagged!(Test {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Condition {
     pub column: Rc<str>,
-    pub test: Test,
+    pub predicate: ColumnPredicate,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Left {
+pub struct PrunedLevel {
     pub column: Rc<str>,
-    pub of: u32,
+    pub total: u32,
     /// Index and name of each partition that may contain a match.
-    pub kept: Vec<(u32, String)>,
+    pub remaining: Vec<(u32, String)>,
     pub reason: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Explanation {
+pub struct PruningPlan {
     /// The levels, the outermost first.
-    pub levels: Vec<Left>,
+    pub levels: Vec<PrunedLevel>,
     /// Partitions that are read.
     pub touched: u32,
-    pub of: u32,
+    pub total: u32,
 }
 
 #[must_use]
-pub fn prune(levels: &[Level], question: &[Condition]) -> Explanation {
-    let levels: Vec<Left> = levels.iter().map(|level| left(level, question)).collect();
+pub fn prune(levels: &[PartitionLevel], conditions: &[Condition]) -> PruningPlan {
+    let levels: Vec<PrunedLevel> =
+        levels.iter().map(|level| prune_level(level, conditions)).collect();
     let product =
-        |f: &dyn Fn(&Left) -> u32| levels.iter().fold(1_u32, |n, l| n.saturating_mul(f(l)));
-    let (touched, of) = (product(&|left| left.kept.len() as u32), product(&|left| left.of));
-    Explanation { levels, touched, of }
+        |f: &dyn Fn(&PrunedLevel) -> u32| levels.iter().fold(1_u32, |n, l| n.saturating_mul(f(l)));
+    let (touched, total) =
+        (product(&|left| left.remaining.len() as u32), product(&|left| left.total));
+    PruningPlan { levels, touched, total }
 }
 
-fn left(level: &Level, question: &[Condition]) -> Left {
-    let mut kept: Vec<u32> = (0..level.len()).collect();
+fn prune_level(level: &PartitionLevel, conditions: &[Condition]) -> PrunedLevel {
+    let mut remaining: Vec<u32> = (0..level.len()).collect();
     let mut reason = String::from("no condition on it");
-    let tests = question.iter().filter(|condition| condition.column == level.column);
-    for Condition { test, .. } in tests {
-        let before = kept.len();
-        kept.retain(|number| possible(level, *number, test));
-        reason = match (&level.cut, kept.len() < before) {
+    let tests = conditions.iter().filter(|condition| condition.column == level.column);
+    for Condition { predicate, .. } in tests {
+        let before = remaining.len();
+        remaining.retain(|number| may_match(level, *number, predicate));
+        reason = match (&level.method, remaining.len() < before) {
             (_, true) => String::from("only these can hold an answer"),
-            (Cut::Hash(_), false) => String::from("a hash tells nothing about neighbours"),
+            (PartitionMethod::Hash(_), false) => {
+                String::from("a hash tells nothing about neighbours")
+            }
             (_, false) => String::from("the condition excludes none"),
         };
     }
-    let kept = kept.into_iter().map(|number| (number, called(level, number))).collect();
-    Left { column: level.column.clone(), of: level.len(), kept, reason }
+    let remaining =
+        remaining.into_iter().map(|number| (number, partition_name(level, number))).collect();
+    PrunedLevel { column: level.column.clone(), total: level.len(), remaining, reason }
 }
 
-fn possible(level: &Level, number: u32, test: &Test) -> bool {
-    match (&level.cut, test) {
-        (_, Test::In(values)) => values.iter().any(|value| level.find(value.as_bytes()) == number),
-        (Cut::Hash(_), _) => true,
-        (Cut::Values(values), test) => match values.get(number as usize) {
-            Some(value) => passes(value, test),
+fn may_match(level: &PartitionLevel, number: u32, predicate: &ColumnPredicate) -> bool {
+    match (&level.method, predicate) {
+        (_, ColumnPredicate::In(values)) => {
+            values.iter().any(|value| level.find(value.as_bytes()) == number)
+        }
+        (PartitionMethod::Hash(_), _) => true,
+        (PartitionMethod::Values(values), predicate) => match values.get(number as usize) {
+            Some(value) => satisfies(value, predicate),
             None => true,
         },
-        (Cut::From(starts), test) => {
+        (PartitionMethod::From(starts), predicate) => {
             let from = number.checked_sub(1).and_then(|before| starts.get(before as usize));
             let to = starts.get(number as usize);
-            match test {
-                Test::AtLeast(least) => to.is_none_or(|to| to > least),
-                Test::Below(limit) => from.is_none_or(|from| from < limit),
-                Test::In(_) | Test::NotIn(_) => true,
+            match predicate {
+                ColumnPredicate::AtLeast(min) => to.is_none_or(|to| to > min),
+                ColumnPredicate::Below(limit) => from.is_none_or(|from| from < limit),
+                ColumnPredicate::In(_) | ColumnPredicate::NotIn(_) => true,
             }
         }
     }
 }
 
-fn passes(value: &Rc<str>, test: &Test) -> bool {
-    match test {
-        Test::In(values) => values.contains(value),
-        Test::NotIn(values) => !values.contains(value),
-        Test::AtLeast(least) => value >= least,
-        Test::Below(limit) => value < limit,
+fn satisfies(value: &Rc<str>, predicate: &ColumnPredicate) -> bool {
+    match predicate {
+        ColumnPredicate::In(values) => values.contains(value),
+        ColumnPredicate::NotIn(values) => !values.contains(value),
+        ColumnPredicate::AtLeast(min) => value >= min,
+        ColumnPredicate::Below(limit) => value < limit,
     }
 }
 
 #[must_use]
-pub fn called(level: &Level, number: u32) -> String {
-    match &level.cut {
-        Cut::Values(values) => values
+pub fn partition_name(level: &PartitionLevel, number: u32) -> String {
+    match &level.method {
+        PartitionMethod::Values(values) => values
             .get(number as usize)
             .map_or_else(|| String::from("others"), |v| String::from(&**v)),
-        Cut::From(starts) => match number.checked_sub(1).and_then(|n| starts.get(n as usize)) {
+        PartitionMethod::From(starts) => match number
+            .checked_sub(1)
+            .and_then(|n| starts.get(n as usize))
+        {
             Some(start) => format!("from {start}"),
             None => starts.first().map_or_else(|| String::from("all"), |s| format!("before {s}")),
         },
-        Cut::Hash(count) => format!("{} of {count}", number + 1),
+        PartitionMethod::Hash(count) => format!("{} of {count}", number + 1),
     }
 }
 
-impl Explanation {
+impl PruningPlan {
     /// Renders an EXPLAIN-style tree.
     #[must_use]
-    pub fn shown(&self) -> String {
-        let mut text = format!("read {} of {} partitions\n", self.touched, self.of);
+    pub fn render(&self) -> String {
+        let mut text = format!("read {} of {} partitions\n", self.touched, self.total);
         for (depth, level) in self.levels.iter().enumerate() {
-            const SHOWN: usize = 6;
+            const MAX_NAMES: usize = 6;
             let names: Vec<&str> =
-                level.kept.iter().take(SHOWN).map(|(_, name)| name.as_str()).collect();
-            let more = if level.kept.len() > SHOWN { " …" } else { "" };
+                level.remaining.iter().take(MAX_NAMES).map(|(_, name)| name.as_str()).collect();
+            let more = if level.remaining.len() > MAX_NAMES { " …" } else { "" };
             let indent = "  ".repeat(depth);
             text.push_str(&format!(
                 "{indent}└ {}: {} of {} ({}{more}), {}\n",
                 level.column,
-                level.kept.len(),
-                level.of,
+                level.remaining.len(),
+                level.total,
                 names.join(", "),
                 level.reason
             ));
@@ -146,74 +156,78 @@ impl Explanation {
 /// # Errors
 ///
 /// Returns a message describing the syntax error.
-pub fn question(text: &str) -> Result<Vec<Condition>, String> {
+pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
     let spaced = ["<=", ">=", "!=", "<", ">", "=", "(", ")", ","].iter().fold(
         String::from(text),
-        |text, sign| match *sign {
+        |text, operator| match *operator {
             "<" | ">" | "=" => text,
-            sign => text.replace(sign, &format!(" {sign} ")),
+            operator => text.replace(operator, &format!(" {operator} ")),
         },
     );
     // Split off the single-character operators.
-    let mut words: Vec<String> = Vec::new();
-    for word in spaced.split_whitespace() {
-        if matches!(word, "<=" | ">=" | "!=") {
-            words.push(word.into());
+    let mut tokens: Vec<String> = Vec::new();
+    for token in spaced.split_whitespace() {
+        if matches!(token, "<=" | ">=" | "!=") {
+            tokens.push(token.into());
             continue;
         }
-        let mut rest = word;
+        let mut rest = token;
         while let Some(at) = rest.find(['<', '>', '=']) {
             if at > 0 {
-                words.push(rest[..at].into());
+                tokens.push(rest[..at].into());
             }
-            words.push(rest[at..=at].into());
+            tokens.push(rest[at..=at].into());
             rest = &rest[at + 1..];
         }
         if !rest.is_empty() {
-            words.push(rest.into());
+            tokens.push(rest.into());
         }
     }
-    let mut words = words.iter().map(|word| word.trim_matches(['"', '\''])).peekable();
+    let mut tokens = tokens.iter().map(|token| token.trim_matches(['"', '\''])).peekable();
     let mut conditions = Vec::new();
     let example = "such as: region = eu and month >= 2026-03";
-    while let Some(column) = words.next() {
+    while let Some(column) = tokens.next() {
         let column: Rc<str> = column.into();
-        let Some(sign) = words.next() else {
+        let Some(operator) = tokens.next() else {
             return Err(format!("{column} stands alone; {example}"));
         };
-        let negated = sign == "not";
-        let sign = if negated { words.next().unwrap_or("") } else { sign };
+        let negated = operator == "not";
+        let operator = if negated { tokens.next().unwrap_or("") } else { operator };
         let mut value = |what: &str| {
-            words.next().map(Rc::<str>::from).ok_or_else(|| format!("{what} what? {example}"))
+            tokens.next().map(Rc::<str>::from).ok_or_else(|| format!("{what} what? {example}"))
         };
         let one = |value: Rc<str>| -> Rc<[Rc<str>]> { Rc::from([value]) };
-        let test = match sign {
-            "=" => Test::In(one(value("=")?)),
-            "!=" => Test::NotIn(one(value("!=")?)),
-            ">=" => Test::AtLeast(value(">=")?),
-            "<" => Test::Below(value("<")?),
+        let predicate = match operator {
+            "=" => ColumnPredicate::In(one(value("=")?)),
+            "!=" => ColumnPredicate::NotIn(one(value("!=")?)),
+            ">=" => ColumnPredicate::AtLeast(value(">=")?),
+            "<" => ColumnPredicate::Below(value("<")?),
             // Appending NUL gives a string's immediate successor.
-            ">" => Test::AtLeast(format!("{}\0", value(">")?).into()),
-            "<=" => Test::Below(format!("{}\0", value("<=")?).into()),
+            ">" => ColumnPredicate::AtLeast(format!("{}\0", value(">")?).into()),
+            "<=" => ColumnPredicate::Below(format!("{}\0", value("<=")?).into()),
             "in" => {
-                if words.next_if_eq(&"(").is_none() {
+                if tokens.next_if_eq(&"(").is_none() {
                     return Err(String::from("A list stands in brackets: region in (eu, us)"));
                 }
                 let mut values = Vec::new();
                 loop {
-                    match words.next() {
+                    match tokens.next() {
                         Some(")") => break,
                         Some(",") => {}
                         Some(value) => values.push(Rc::from(value)),
                         None => return Err(String::from("The list has no closing bracket.")),
                     }
                 }
-                if negated { Test::NotIn(values.into()) } else { Test::In(values.into()) }
+                if negated {
+                    ColumnPredicate::NotIn(values.into())
+                } else {
+                    ColumnPredicate::In(values.into())
+                }
             }
             other => return Err(format!("\"{other}\" is not one of: = != < <= > >= in")),
         };
-        conditions.push(Condition { column, test });
-        match words.next() {
+        conditions.push(Condition { column, predicate });
+        match tokens.next() {
             None => break,
             Some("and") => {}
             Some(other) => return Err(format!("Conditions are joined by and, not \"{other}\".")),
@@ -230,29 +244,33 @@ mod tests {
         values.iter().map(|value| Rc::from(*value)).collect()
     }
 
-    fn levels() -> Vec<Level> {
+    fn levels() -> Vec<PartitionLevel> {
         alloc::vec![
-            Level {
+            PartitionLevel {
                 column: "region".into(),
                 part: Some(0),
-                cut: Cut::Values(texts(&["eu", "us", "ap"])),
+                method: PartitionMethod::Values(texts(&["eu", "us", "ap"])),
             },
-            Level {
+            PartitionLevel {
                 column: "year".into(),
                 part: Some(1),
-                cut: Cut::From(texts(&["2024", "2025", "2026"])),
+                method: PartitionMethod::From(texts(&["2024", "2025", "2026"])),
             },
-            Level { column: "user".into(), part: Some(2), cut: Cut::Hash(8) },
+            PartitionLevel {
+                column: "user".into(),
+                part: Some(2),
+                method: PartitionMethod::Hash(8)
+            },
         ]
     }
 
     fn touched(text: &str) -> (u32, u32) {
-        let found = prune(&levels(), &question(text).expect("it is a question"));
-        (found.touched, found.of)
+        let found = prune(&levels(), &parse_conditions(text).expect("it is a question"));
+        (found.touched, found.total)
     }
 
     #[test]
-    fn conditions_leave_what_can_hold_an_answer() {
+    fn pruning_keeps_matching_partitions() {
         for (text, wanted) in [
             ("", 128),
             ("region = eu", 32),
@@ -270,7 +288,7 @@ mod tests {
         ] {
             assert_eq!(touched(text), (wanted, 128), "{text}");
         }
-        let tree = prune(&levels(), &question("region = eu").expect("a question")).shown();
+        let tree = prune(&levels(), &parse_conditions("region = eu").expect("a question")).render();
         assert!(
             tree.starts_with("read 32 of 128 partitions\n└ region: 1 of 4 (eu), only"),
             "{tree}"
@@ -278,11 +296,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_question_is_told_so() {
+    fn invalid_conditions_are_rejected() {
         for text in
             ["region", "region =", "region in eu", "region in (eu", "a = b or c = d", "a ~ b"]
         {
-            assert!(question(text).is_err(), "{text}");
+            assert!(parse_conditions(text).is_err(), "{text}");
         }
     }
 }

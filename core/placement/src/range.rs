@@ -4,13 +4,13 @@
 //! the map.
 
 use super::keys::KeySet;
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Piece {
+pub struct RangePartition {
     /// Inclusive lower bound; empty for the first range.
     pub start: Rc<[u8]>,
     pub node: NodeId,
@@ -18,63 +18,69 @@ pub struct Piece {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Range {
-    pieces: Vec<Piece>,
+    partitions: Vec<RangePartition>,
     nodes: Vec<(NodeId, u32)>,
     /// Sorted key sample for estimating range sizes.
     sample: Rc<Vec<Rc<[u8]>>>,
     /// Used for the initial split.
-    each: usize,
+    ranges_per_node: usize,
 }
 
-const SAMPLE_MAX: usize = 4_096;
+const MAX_SIZE_SAMPLE: usize = 4_096;
 
-const LEARNED: usize = 50_000;
+const SPLIT_SAMPLE_SIZE: usize = 50_000;
 
 impl Range {
     /// Creates unassigned ranges split at `splits`.
     #[must_use]
-    pub fn new(splits: &[Rc<str>], each: u32) -> Self {
+    pub fn new(splits: &[Rc<str>], ranges_per_node: u32) -> Self {
         let mut starts: Vec<Rc<[u8]>> = alloc::vec![Rc::from(&b""[..])];
         starts.extend(splits.iter().map(|split| Rc::from(split.as_bytes())));
         starts.sort();
         starts.dedup();
-        let pieces = starts.into_iter().map(|start| Piece { start, node: NodeId::WORLD });
-        Self { pieces: pieces.collect(), each: each.max(1) as usize, ..Self::default() }
+        let partitions =
+            starts.into_iter().map(|start| RangePartition { start, node: NodeId::WORLD });
+        Self {
+            partitions: partitions.collect(),
+            ranges_per_node: ranges_per_node.max(1) as usize,
+            ..Self::default()
+        }
     }
 
     #[must_use]
-    pub fn pieces(&self) -> &[Piece] {
-        &self.pieces
+    pub fn partitions(&self) -> &[RangePartition] {
+        &self.partitions
     }
 
     /// The range that a key belongs to.
     #[must_use]
     pub fn find(&self, key: &[u8]) -> usize {
-        self.pieces.partition_point(|piece| &*piece.start <= key).saturating_sub(1)
+        self.partitions.partition_point(|partition| &*partition.start <= key).saturating_sub(1)
     }
 
     /// Bulk `find`. Compares 8-byte prefixes, and full keys only on ties.
-    fn found<'k>(
+    fn find_all<'k>(
         &'k self,
         keys: &'k KeySet,
         range: core::ops::Range<usize>,
     ) -> impl Iterator<Item = usize> + 'k {
-        let heads: Vec<u64> = self.pieces.iter().map(|piece| head(&piece.start)).collect();
+        let prefixes: Vec<u64> =
+            self.partitions.iter().map(|partition| key_prefix(&partition.start)).collect();
         range.map(move |at| {
             let key = keys.key(at);
-            let own = head(key);
-            let from = heads.partition_point(|head| *head < own);
-            let alike = heads[from..].iter().take_while(|head| **head == own).count();
-            let alike = &self.pieces[from..from + alike];
-            (from + alike.partition_point(|piece| &*piece.start <= key)).saturating_sub(1)
+            let target = key_prefix(key);
+            let from = prefixes.partition_point(|prefix| *prefix < target);
+            let ties = prefixes[from..].iter().take_while(|prefix| **prefix == target).count();
+            let ties = &self.partitions[from..from + ties];
+            (from + ties.partition_point(|partition| &*partition.start <= key)).saturating_sub(1)
         })
     }
 
     /// How many keys lie in each range.
     #[must_use]
     pub fn counts(&self, keys: &KeySet) -> Vec<u32> {
-        let mut counts = alloc::vec![0; self.pieces.len()];
-        for at in self.found(keys, 0..keys.len()) {
+        let mut counts = alloc::vec![0; self.partitions.len()];
+        for at in self.find_all(keys, 0..keys.len()) {
             counts[at] += 1;
         }
         counts
@@ -82,19 +88,19 @@ impl Range {
 
     /// Indexes of the ranges overlapping `from..to`.
     #[must_use]
-    pub fn between(&self, from: &[u8], to: &[u8]) -> core::ops::Range<usize> {
+    pub fn overlapping(&self, from: &[u8], to: &[u8]) -> core::ops::Range<usize> {
         let first = self.find(from);
-        let behind = self.pieces.partition_point(|piece| &*piece.start < to);
-        first..behind.max(first + 1).min(self.pieces.len())
+        let end = self.partitions.partition_point(|partition| &*partition.start < to);
+        first..end.max(first + 1).min(self.partitions.len())
     }
 
     /// Starts a new range at `at` on the same node. Returns false if one already starts there.
     pub fn split(&mut self, at: &[u8]) -> bool {
-        let found = self.find(at);
-        match self.pieces.get(found) {
-            Some(piece) if &*piece.start != at => {
-                let node = piece.node;
-                self.pieces.insert(found + 1, Piece { start: at.into(), node });
+        let index = self.find(at);
+        match self.partitions.get(index) {
+            Some(partition) if &*partition.start != at => {
+                let node = partition.node;
+                self.partitions.insert(index + 1, RangePartition { start: at.into(), node });
                 true
             }
             _ => false,
@@ -103,61 +109,64 @@ impl Range {
 
     /// Joins the range that begins with a key to the one before it. False if there is none.
     pub fn merge(&mut self, at: &[u8]) -> bool {
-        let found = self.find(at);
-        let there = found > 0 && self.pieces.get(found).is_some_and(|piece| &*piece.start == at);
-        if there {
-            self.pieces.remove(found);
+        let index = self.find(at);
+        let exists = index > 0
+            && self.partitions.get(index).is_some_and(|partition| &*partition.start == at);
+        if exists {
+            self.partitions.remove(index);
         }
-        there
+        exists
     }
 
-    pub fn give(&mut self, key: &[u8], node: NodeId) {
-        let found = self.find(key);
-        if let Some(piece) = self.pieces.get_mut(found) {
-            piece.node = node;
+    pub fn assign(&mut self, key: &[u8], node: NodeId) {
+        let index = self.find(key);
+        if let Some(partition) = self.partitions.get_mut(index) {
+            partition.node = node;
         }
     }
 
     /// The node with the fewest ranges for its weight.
     #[must_use]
-    pub fn lightest(&self) -> Option<NodeId> {
+    pub fn least_loaded(&self) -> Option<NodeId> {
         let load = |node: NodeId, weight: u32| {
-            let own = self.pieces.iter().filter(|piece| piece.node == node).count() as u64;
-            own * 100_000 / u64::from(weight)
+            let owned =
+                self.partitions.iter().filter(|partition| partition.node == node).count() as u64;
+            owned * 100_000 / u64::from(weight)
         };
         let least = self.nodes.iter().min_by_key(|(node, weight)| load(*node, *weight));
         least.map(|(node, _)| *node)
     }
 
     /// Samples `keys` and, if there are no splits yet, splits at their quantiles.
-    pub fn learn<'k>(&mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) {
-        let apart = (keys.len() / LEARNED).max(1);
+    pub fn fit_to_keys<'k>(&mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) {
+        let stride = (keys.len() / SPLIT_SAMPLE_SIZE).max(1);
         // Inline prefixes decide most comparisons without a cache miss.
-        let mut seen: Vec<(u64, &[u8])> = keys.step_by(apart).map(|key| (head(key), key)).collect();
-        seen.sort();
-        let seen: Vec<&[u8]> = seen.into_iter().map(|(_, key)| key).collect();
-        let step = seen.len().div_ceil(SAMPLE_MAX).max(1);
-        self.sample = Rc::new(seen.iter().step_by(step).map(|key| Rc::from(*key)).collect());
-        if self.pieces.len() > 1 || self.nodes.is_empty() || seen.is_empty() {
+        let mut sorted: Vec<(u64, &[u8])> =
+            keys.step_by(stride).map(|key| (key_prefix(key), key)).collect();
+        sorted.sort();
+        let sorted: Vec<&[u8]> = sorted.into_iter().map(|(_, key)| key).collect();
+        let step = sorted.len().div_ceil(MAX_SIZE_SAMPLE).max(1);
+        self.sample = Rc::new(sorted.iter().step_by(step).map(|key| Rc::from(*key)).collect());
+        if self.partitions.len() > 1 || self.nodes.is_empty() || sorted.is_empty() {
             return;
         }
-        let wanted = self.nodes.len() * self.each;
+        let wanted = self.nodes.len() * self.ranges_per_node;
         for cut in 1..wanted {
-            self.split(seen[seen.len() * cut / wanted]);
+            self.split(sorted[sorted.len() * cut / wanted]);
         }
-        let (pieces, nodes) = (self.pieces.len(), &self.nodes);
-        for (at, piece) in self.pieces.iter_mut().enumerate() {
-            piece.node = nodes[at * nodes.len() / pieces].0;
+        let (partitions, nodes) = (self.partitions.len(), &self.nodes);
+        for (at, partition) in self.partitions.iter_mut().enumerate() {
+            partition.node = nodes[at * nodes.len() / partitions].0;
         }
     }
 
     /// How many keys of the sample lie in each range.
     fn sizes(&self) -> Vec<usize> {
         let ends = self
-            .pieces
+            .partitions
             .iter()
             .skip(1)
-            .map(|piece| self.sample.partition_point(|key| **key < *piece.start));
+            .map(|partition| self.sample.partition_point(|key| **key < *partition.start));
         let mut before = 0;
         let mut sizes = Vec::new();
         for end in ends.chain([self.sample.len()]) {
@@ -168,27 +177,35 @@ impl Range {
     }
 
     /// Moves ranges or their tails from the fullest nodes until `node` has its share.
-    fn preload(&mut self, node: NodeId) {
+    fn rebalance_onto(&mut self, node: NodeId) {
         if self.sample.is_empty() {
             return;
         }
-        let all: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
-        let own = self.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, w)| *w);
-        let wanted = (self.sample.len() as u64 * u64::from(own) / all.max(1)) as usize;
+        let total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
+        let owned = self.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, w)| *w);
+        let wanted = (self.sample.len() as u64 * u64::from(owned) / total_weight.max(1)) as usize;
         // Ranges whose tail is a single hot key.
-        let mut whole: Vec<Rc<[u8]>> = Vec::new();
-        for _ in 0..4 * self.nodes.len() + self.pieces.len() {
+        let mut unsplittable: Vec<Rc<[u8]>> = Vec::new();
+        for _ in 0..4 * self.nodes.len() + self.partitions.len() {
             let sizes = self.sizes();
             let load = |node: NodeId| -> usize {
-                self.pieces.iter().zip(&sizes).filter(|(p, _)| p.node == node).map(|(_, s)| s).sum()
+                self.partitions
+                    .iter()
+                    .zip(&sizes)
+                    .filter(|(p, _)| p.node == node)
+                    .map(|(_, s)| s)
+                    .sum()
             };
             let missing = wanted.saturating_sub(load(node));
             let others = self.nodes.iter().map(|(other, _)| *other).filter(|other| *other != node);
-            let gives = |piece: &Piece, of| piece.node == of && !whole.contains(&piece.start);
-            let others = others.filter(|other| self.pieces.iter().any(|it| gives(it, *other)));
+            let can_donate = |partition: &RangePartition, of| {
+                partition.node == of && !unsplittable.contains(&partition.start)
+            };
+            let others =
+                others.filter(|other| self.partitions.iter().any(|it| can_donate(it, *other)));
             let Some(fullest) = others.max_by_key(|other| load(*other)) else { return };
-            let largest = (0..self.pieces.len())
-                .filter(|at| gives(&self.pieces[*at], fullest))
+            let largest = (0..self.partitions.len())
+                .filter(|at| can_donate(&self.partitions[*at], fullest))
                 .max_by_key(|at| sizes[*at]);
             let Some(at) = largest else { return };
             if missing == 0 || sizes[at] == 0 || load(fullest) <= load(node) + 1 {
@@ -198,90 +215,100 @@ impl Range {
             if sizes[at] > surplus {
                 // Only the end of the range moves.
                 let end: usize = sizes[..=at].iter().sum();
-                let stays = self.sample[end - surplus - 1].clone();
-                let cut =
-                    self.sample[end - surplus..end].iter().find(|key| **key != stays).cloned();
+                let last_retained = self.sample[end - surplus - 1].clone();
+                let cut = self.sample[end - surplus..end]
+                    .iter()
+                    .find(|key| **key != last_retained)
+                    .cloned();
                 if cut.is_some_and(|cut| self.split(&cut)) {
-                    self.pieces[at + 1].node = node;
+                    self.partitions[at + 1].node = node;
                 } else if missing * 2 < wanted
-                    || self.sample[end - sizes[at]] == stays
-                    || !self.split(&stays)
+                    || self.sample[end - sizes[at]] == last_retained
+                    || !self.split(&last_retained)
                 {
                     // If the split succeeded instead, the hot key is isolated and the keys before
                     // it can move.
-                    whole.push(self.pieces[at].start.clone());
+                    unsplittable.push(self.partitions[at].start.clone());
                 }
             } else {
-                self.pieces[at].node = node;
+                self.partitions[at].node = node;
             }
         }
     }
 }
 
 impl Placement for Range {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
-        let Some(first) = self.owner(spot) else { return owners };
+        let Some(first) = self.owner(key) else { return owners };
         owners.add(first);
-        let row: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
-        let at = row.iter().position(|node| *node == first).unwrap_or(0);
-        owners.fill(&row, at, count.min(row.len()));
+        let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
+        let at = nodes.iter().position(|node| *node == first).unwrap_or(0);
+        owners.fill(&nodes, at, count.min(nodes.len()));
         owners
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        let piece = self.pieces.get(self.find(spot.key))?;
-        (piece.node != NodeId::WORLD).then_some(piece.node)
+    fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
+        let partition = self.partitions.get(self.find(key.key))?;
+        (partition.node != NodeId::WORLD).then_some(partition.node)
     }
 
-    fn reads_keys(&self) -> bool {
+    fn needs_key_bytes(&self) -> bool {
         true
     }
 
-    fn place(&self, keys: &KeySet, range: core::ops::Range<usize>, held: &mut Vec<NodeId>) {
-        let node = |at: usize| self.pieces.get(at).map_or(NodeId::WORLD, |piece| piece.node);
-        held.extend(self.found(keys, range).map(node));
+    fn place_keys(
+        &self,
+        keys: &KeySet,
+        range: core::ops::Range<usize>,
+        assignments: &mut Vec<NodeId>,
+    ) {
+        let node =
+            |at: usize| self.partitions.get(at).map_or(NodeId::WORLD, |partition| partition.node);
+        assignments.extend(self.find_all(keys, range).map(node));
     }
 
     fn share(&self, node: NodeId) -> u32 {
-        let own = self.pieces.iter().filter(|piece| piece.node == node).count() as u64;
-        (own * 1_000_000 / self.pieces.len().max(1) as u64) as u32
+        let owned =
+            self.partitions.iter().filter(|partition| partition.node == node).count() as u64;
+        (owned * 1_000_000 / self.partitions.len().max(1) as u64) as u32
     }
 
-    fn bytes(&self) -> u64 {
-        self.pieces.iter().map(|piece| 12 + piece.start.len() as u64).sum()
+    fn memory_bytes(&self) -> u64 {
+        self.partitions.iter().map(|partition| 12 + partition.start.len() as u64).sum()
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        let fresh = !self.nodes.iter().any(|(node, _)| *node == place.node);
-        self.nodes.retain(|(node, _)| *node != place.node);
-        self.nodes.push((place.node, place.weight.max(1)));
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        let is_new = !self.nodes.iter().any(|(node, _)| *node == spec.node);
+        self.nodes.retain(|(node, _)| *node != spec.node);
+        self.nodes.push((spec.node, spec.weight.max(1)));
         self.nodes.sort();
-        let homeless = self.pieces.iter().any(|piece| piece.node == NodeId::WORLD);
-        if homeless || (fresh && self.sample.is_empty()) {
+        let has_unassigned =
+            self.partitions.iter().any(|partition| partition.node == NodeId::WORLD);
+        if has_unassigned || (is_new && self.sample.is_empty()) {
             // Without a sample, assign ranges evenly in order.
-            let (pieces, nodes) = (self.pieces.len(), &self.nodes);
-            for (at, piece) in self.pieces.iter_mut().enumerate() {
-                piece.node = nodes[at * nodes.len() / pieces].0;
+            let (partitions, nodes) = (self.partitions.len(), &self.nodes);
+            for (at, partition) in self.partitions.iter_mut().enumerate() {
+                partition.node = nodes[at * nodes.len() / partitions].0;
             }
         } else {
-            self.preload(place.node);
+            self.rebalance_onto(spec.node);
         }
     }
 
     fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|(other, _)| *other != node);
-        for at in 0..self.pieces.len() {
-            if self.pieces[at].node == node {
-                let heir = self.lightest().unwrap_or(NodeId::WORLD);
-                self.pieces[at].node = heir;
+        for at in 0..self.partitions.len() {
+            if self.partitions[at].node == node {
+                let successor = self.least_loaded().unwrap_or(NodeId::WORLD);
+                self.partitions[at].node = successor;
             }
         }
     }
 }
 
 /// The first 8 bytes as an order-preserving integer.
-fn head(key: &[u8]) -> u64 {
+fn key_prefix(key: &[u8]) -> u64 {
     let mut bytes = [0; 8];
     let len = key.len().min(8);
     bytes[..len].copy_from_slice(&key[..len]);
@@ -294,8 +321,8 @@ mod tests {
     use alloc::format;
     use alloc::string::String;
 
-    fn place(number: u32) -> Place<'static> {
-        Place { node: NodeId(number), name: "", weight: 100 }
+    fn spec(number: u32) -> NodeSpec<'static> {
+        NodeSpec { node: NodeId(number), name: "", weight: 100 }
     }
 
     #[test]
@@ -303,13 +330,13 @@ mod tests {
         let keys: Vec<String> = (0..1_000).map(|n| format!("key:{n:04}")).collect();
         let mut ranges = Range::new(&[], 2);
         for number in 0..4 {
-            ranges.join(&place(number));
+            ranges.join(&spec(number));
         }
-        ranges.learn(keys.iter().map(String::as_bytes));
-        assert_eq!(ranges.pieces().len(), 8);
+        ranges.fit_to_keys(keys.iter().map(String::as_bytes));
+        assert_eq!(ranges.partitions().len(), 8);
         let load = |ranges: &Range, node| {
             let owner =
-                |key: &&String| ranges.owner(Spot::of(key.as_bytes())) == Some(NodeId(node));
+                |key: &&String| ranges.owner(HashedKey::new(key.as_bytes())) == Some(NodeId(node));
             keys.iter().filter(owner).count()
         };
         for node in 0..4 {
@@ -317,29 +344,29 @@ mod tests {
         }
         assert!(ranges.split(b"key:0100") && !ranges.split(b"key:0100"));
         assert!(ranges.merge(b"key:0100") && !ranges.merge(b"key:0100") && !ranges.merge(b""));
-        ranges.join(&place(4));
+        ranges.join(&spec(4));
         let loads: Vec<usize> = (0..5).map(|node| load(&ranges, node)).collect();
         assert_eq!(loads.iter().sum::<usize>(), 1_000);
         assert!((190..=210).contains(&loads[4]), "{loads:?}");
         ranges.leave(NodeId(2));
         assert_eq!(load(&ranges, 2), 0);
         assert_eq!((0..5).map(|node| load(&ranges, node)).sum::<usize>(), 1_000);
-        assert_eq!(ranges.between(b"", b"key:0001").len(), 1);
-        assert_eq!(ranges.between(b"", b"z").len(), ranges.pieces().len());
-        assert_eq!(ranges.between(b"z", b"a").len(), 1);
+        assert_eq!(ranges.overlapping(b"", b"key:0001").len(), 1);
+        assert_eq!(ranges.overlapping(b"", b"z").len(), ranges.partitions().len());
+        assert_eq!(ranges.overlapping(b"z", b"a").len(), 1);
     }
 
     #[test]
     fn ranges_without_nodes_or_keys_have_no_owner() {
         let mut ranges = Range::new(&["m".into()], 1);
-        assert_eq!(ranges.owner(Spot::of(b"a")), None);
-        ranges.learn(core::iter::empty());
-        ranges.join(&place(0));
-        ranges.join(&place(1));
-        assert_eq!(ranges.owner(Spot::of(b"a")), Some(NodeId(0)));
-        assert_eq!(ranges.owner(Spot::of(b"m")), Some(NodeId(1)));
+        assert_eq!(ranges.owner(HashedKey::new(b"a")), None);
+        ranges.fit_to_keys(core::iter::empty());
+        ranges.join(&spec(0));
+        ranges.join(&spec(1));
+        assert_eq!(ranges.owner(HashedKey::new(b"a")), Some(NodeId(0)));
+        assert_eq!(ranges.owner(HashedKey::new(b"m")), Some(NodeId(1)));
         ranges.leave(NodeId(0));
         ranges.leave(NodeId(1));
-        assert_eq!(ranges.owner(Spot::of(b"a")), None);
+        assert_eq!(ranges.owner(HashedKey::new(b"a")), None);
     }
 }

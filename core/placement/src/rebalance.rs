@@ -23,33 +23,38 @@ pub struct Member<G> {
 #[derive(Clone, Copy, Debug)]
 struct Quota<G> {
     group: G,
-    has: u64,
+    current: u64,
     /// Its fair share, rounded down.
-    low: u64,
-    rest: u64,
+    floor: u64,
+    remainder: u64,
 }
 
 /// How many shards each group should have, by group.
 fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMap<G, usize> {
-    let whole: u64 = members.iter().map(|it| u64::from(it.capacity)).sum();
+    let total_capacity: u64 = members.iter().map(|it| u64::from(it.capacity)).sum();
     let count = owners.len() as u64;
     let mut all: Vec<Quota<G>> = members
         .iter()
         .filter(|it| it.capacity > 0)
         .map(|it| {
             let share = count * u64::from(it.capacity);
-            let has = owners.iter().filter(|owner| **owner == Some(it.group)).count() as u64;
-            Quota { group: it.group, has, low: share / whole, rest: share % whole }
+            let current = owners.iter().filter(|owner| **owner == Some(it.group)).count() as u64;
+            Quota {
+                group: it.group,
+                current,
+                floor: share / total_capacity,
+                remainder: share % total_capacity,
+            }
         })
         .collect();
     // Round up groups above their share first, then by largest remainder.
-    all.sort_by_key(|it| (it.has <= it.low, u64::MAX - it.rest, it.group));
-    let mut left = count - all.iter().map(|it| it.low).sum::<u64>().min(count);
+    all.sort_by_key(|it| (it.current <= it.floor, u64::MAX - it.remainder, it.group));
+    let mut left = count - all.iter().map(|it| it.floor).sum::<u64>().min(count);
     let mut quotas = BTreeMap::new();
     for it in &all {
-        let up = it.rest > 0 && left > 0;
-        left -= u64::from(up);
-        quotas.insert(it.group, (it.low + u64::from(up)) as usize);
+        let round_up = it.remainder > 0 && left > 0;
+        left -= u64::from(round_up);
+        quotas.insert(it.group, (it.floor + u64::from(round_up)) as usize);
     }
     quotas
 }
@@ -57,16 +62,18 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMa
 /// Returns each shard's new owner; all `None` if no group has capacity.
 #[must_use]
 pub fn rebalance<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> Vec<Option<G>> {
-    let mut room = quotas(owners, members);
+    let mut remaining = quotas(owners, members);
     let mut after: Vec<Option<G>> = owners
         .iter()
         .map(|owner| {
-            let room = room.get_mut(owner.as_ref()?).filter(|room| **room > 0)?;
-            *room -= 1;
+            let remaining =
+                remaining.get_mut(owner.as_ref()?).filter(|remaining| **remaining > 0)?;
+            *remaining -= 1;
             *owner
         })
         .collect();
-    let mut free = room.iter().flat_map(|(group, room)| core::iter::repeat_n(*group, *room));
+    let mut free =
+        remaining.iter().flat_map(|(group, remaining)| core::iter::repeat_n(*group, *remaining));
     for owner in after.iter_mut().filter(|owner| owner.is_none()) {
         *owner = free.next();
     }
@@ -94,34 +101,34 @@ mod tests {
 
     /// Every group has its fair share, rounded down or up.
     fn is_fair(owners: &[Option<u32>], members: &[Member<u32>]) -> bool {
-        let whole: usize = members.iter().map(|it| it.capacity as usize).sum();
+        let total_capacity: usize = members.iter().map(|it| it.capacity as usize).sum();
         members.iter().all(|it| {
-            let has = owners.iter().filter(|owner| **owner == Some(it.group)).count();
+            let current = owners.iter().filter(|owner| **owner == Some(it.group)).count();
             let share = owners.len() * it.capacity as usize;
-            (share / whole..=share.div_ceil(whole)).contains(&has)
+            (share / total_capacity..=share.div_ceil(total_capacity)).contains(&current)
         }) && owners.iter().all(|owner| members.iter().any(|it| Some(it.group) == *owner))
     }
 
-    fn any(rng: &mut Rng, shards: u64, groups: u64) -> (Owners, Vec<Member<u32>>) {
+    fn random_case(rng: &mut Rng, shards: u64, groups: u64) -> (Owners, Vec<Member<u32>>) {
         // Some owners have gone, some shards have none yet.
         let owner = |rng: &mut Rng| Some(rng.below(groups + 2) as u32).filter(|group| *group > 0);
         let owners = (0..rng.between(1, shards)).map(|_| owner(rng)).collect();
         let capacities: Vec<u32> = (0..groups)
-            .map(|_| if rng.chance(500_000) { 1 } else { rng.below(4) as u32 })
+            .map(|_| if rng.bernoulli(500_000) { 1 } else { rng.below(4) as u32 })
             .collect();
         (owners, members(&capacities))
     }
 
     /// The fewest moves to any fair state, found by trying all.
-    fn fewest(before: &[Option<u32>], members: &[Member<u32>]) -> usize {
+    fn min_moves(before: &[Option<u32>], members: &[Member<u32>]) -> usize {
         let base = members.len();
         let all = (0..base.pow(before.len() as u32)).map(|number| {
-            let mut rest = number;
+            let mut remainder = number;
             let owners: Owners = before
                 .iter()
                 .map(|_| {
-                    let group = members[rest % base].group;
-                    rest /= base;
+                    let group = members[remainder % base].group;
+                    remainder /= base;
                     Some(group)
                 })
                 .collect();
@@ -132,17 +139,17 @@ mod tests {
     }
 
     #[test]
-    fn no_fair_state_is_nearer() {
+    fn moves_are_minimal() {
         let mut rng = Rng::derive(7, 1);
         let mut moved = 0;
         for _ in 0..400 {
-            let (before, members) = any(&mut rng, 6, 3);
+            let (before, members) = random_case(&mut rng, 6, 3);
             if members.iter().all(|it| it.capacity == 0) {
                 continue;
             }
             let after = rebalance(&before, &members);
             assert!(is_fair(&after, &members), "{before:?} {members:?} {after:?}");
-            let (had, least) = (moves(&before, &after), fewest(&before, &members));
+            let (had, least) = (moves(&before, &after), min_moves(&before, &members));
             assert_eq!(had, least, "{before:?} {members:?} {after:?}");
             moved += had;
         }
@@ -150,10 +157,10 @@ mod tests {
     }
 
     #[test]
-    fn many_shards_are_shared_out_fairly_in_whatever_order_groups_are_told() {
+    fn result_is_fair_and_order_independent() {
         let mut rng = Rng::derive(7, 2);
         for _ in 0..300 {
-            let (before, mut members) = any(&mut rng, 200, 12);
+            let (before, mut members) = random_case(&mut rng, 200, 12);
             if members.iter().all(|it| it.capacity == 0) {
                 continue;
             }
@@ -161,16 +168,16 @@ mod tests {
             assert!(is_fair(&after, &members));
             // Rebalancing is idempotent.
             assert_eq!(rebalance(&after, &members), after);
-            for place in 0..members.len() {
+            for index in 0..members.len() {
                 let other = rng.below(members.len() as u64) as usize;
-                members.swap(place, other);
+                members.swap(index, other);
             }
             assert_eq!(rebalance(&before, &members), after);
         }
     }
 
     #[test]
-    fn groups_that_come_and_go_move_what_they_must() {
+    fn joins_and_leaves_move_only_necessary_shards() {
         let mut owners: Owners = vec![None; 10];
         owners = rebalance(&owners, &members(&[1]));
         assert!(owners.iter().all(|owner| *owner == Some(1)));
@@ -186,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn who_can_bear_more_has_more() {
+    fn shard_counts_follow_capacity() {
         let owners = rebalance(&[None; 12], &members(&[1, 2, 3]));
         let count = |group| owners.iter().filter(|owner| **owner == Some(group)).count();
         assert_eq!([count(1), count(2), count(3)], [2, 4, 6]);

@@ -5,15 +5,15 @@
 //! Schomaker, 2005).
 
 use super::keys::KeySet;
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::hash::{Family, mix};
+use shardlab_base::hash::{HashFunction, mix};
 
-const AT_ONCE: usize = 64;
+const BATCH_SIZE: usize = 64;
 
 /// The series of the inverse hyperbolic tangent, the smallest term first.
-const TERMS: [f64; 9] = [
+const ATANH_COEFFICIENTS: [f64; 9] = [
     1.0 / 17.0,
     1.0 / 15.0,
     1.0 / 13.0,
@@ -28,7 +28,7 @@ const TERMS: [f64; 9] = [
 /// Computes `ln(bits / 2^64)` with basic arithmetic only, so the result is identical on every
 /// platform.
 #[must_use]
-pub fn log_of(bits: u64) -> f64 {
+pub fn ln_unit(bits: u64) -> f64 {
     let bits = bits | 1;
     let zeros = bits.leading_zeros();
     // The leading one and 52 bits behind it are a number from 1 to 2.
@@ -42,14 +42,14 @@ pub fn log_of(bits: u64) -> f64 {
     let s = (number - 1.0) / (number + 1.0);
     let square = s * s;
     // Horner's rule over 1/17, 1/15 … 1: what is left out is below one in 10^14.
-    let sum = TERMS.iter().fold(0.0, |sum, term| sum * square + term);
+    let sum = ATANH_COEFFICIENTS.iter().fold(0.0, |sum, term| sum * square + term);
     power * core::f64::consts::LN_2 + 2.0 * s * sum
 }
 
 /// A weighted score: the higher, the better.
 #[must_use]
 pub fn score(bits: u64, weight: u32) -> f64 {
-    -f64::from(weight) / log_of(bits)
+    -f64::from(weight) / ln_unit(bits)
 }
 
 /// Cheap upper-bound test using -ln(u) ≥ 1 - u, with slack for rounding. False means `score` cannot
@@ -60,7 +60,7 @@ fn may_reach(bits: u64, weight: u32, score: f64) -> bool {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Drawer {
+struct SeededNode {
     seed: u64,
     node: NodeId,
     weight: u32,
@@ -68,31 +68,31 @@ struct Drawer {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rendezvous {
-    nodes: Vec<Drawer>,
-    uneven: bool,
+    nodes: Vec<SeededNode>,
+    weighted: bool,
 }
 
 impl Rendezvous {
     /// The `count` highest-scoring nodes, best first.
-    fn best(&self, position: u64, count: usize) -> Owners {
+    fn top_nodes(&self, position: u64, count: usize) -> Owners {
         let mut best: [(f64, u64, NodeId); Owners::MAX] = [(-1.0, 0, NodeId::WORLD); Owners::MAX];
         let wanted = count.min(self.nodes.len()).min(Owners::MAX);
         if wanted == 0 {
             return Owners::NONE;
         }
-        for drawer in &self.nodes {
-            let drawn = mix(position ^ drawer.seed);
-            if self.uneven && !may_reach(drawn, drawer.weight, best[wanted - 1].0) {
+        for candidate in &self.nodes {
+            let hash = mix(position ^ candidate.seed);
+            if self.weighted && !may_reach(hash, candidate.weight, best[wanted - 1].0) {
                 continue;
             }
-            let score = if self.uneven { score(drawn, drawer.weight) } else { 0.0 };
+            let score = if self.weighted { score(hash, candidate.weight) } else { 0.0 };
             let mut at = wanted;
-            while at > 0 && (best[at - 1].0, best[at - 1].1) < (score, drawn) {
+            while at > 0 && (best[at - 1].0, best[at - 1].1) < (score, hash) {
                 at -= 1;
             }
             if at < wanted {
                 best.copy_within(at..wanted - 1, at + 1);
-                best[at] = (score, drawn, drawer.node);
+                best[at] = (score, hash, candidate.node);
             }
         }
         let mut owners = Owners::NONE;
@@ -104,71 +104,78 @@ impl Rendezvous {
 }
 
 impl Placement for Rendezvous {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
-        self.best(spot.position, count)
+    fn owners(&self, hashed: HashedKey<'_>, count: usize) -> Owners {
+        self.top_nodes(hashed.position, count)
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        if self.uneven {
-            return self.best(spot.position, 1).as_slice().first().copied();
+    fn owner(&self, hashed: HashedKey<'_>) -> Option<NodeId> {
+        if self.weighted {
+            return self.top_nodes(hashed.position, 1).as_slice().first().copied();
         }
         // Branch-free maximum, since the comparison is unpredictable.
         let (mut best, mut highest) = (NodeId::WORLD, 0);
-        for drawer in self.nodes.as_slice() {
-            let drawn = mix(spot.position ^ drawer.seed);
-            best = if drawn >= highest { drawer.node } else { best };
-            highest = drawn.max(highest);
+        for candidate in self.nodes.as_slice() {
+            let hash = mix(hashed.position ^ candidate.seed);
+            best = if hash >= highest { candidate.node } else { best };
+            highest = hash.max(highest);
         }
         (!self.nodes.is_empty()).then_some(best)
     }
 
     /// Hashes a batch of keys per node for instruction-level parallelism.
-    fn place(&self, keys: &KeySet, range: core::ops::Range<usize>, held: &mut Vec<NodeId>) {
-        for positions in keys.positions()[range].chunks(AT_ONCE) {
-            if self.uneven {
-                let spots = positions.iter().map(|position| Spot { position: *position, key: &[] });
-                held.extend(spots.map(|spot| self.owner(spot).unwrap_or(NodeId::WORLD)));
+    fn place_keys(
+        &self,
+        keys: &KeySet,
+        range: core::ops::Range<usize>,
+        assignments: &mut Vec<NodeId>,
+    ) {
+        for positions in keys.positions()[range].chunks(BATCH_SIZE) {
+            if self.weighted {
+                let hashed_keys =
+                    positions.iter().map(|position| HashedKey { position: *position, key: &[] });
+                assignments
+                    .extend(hashed_keys.map(|hashed| self.owner(hashed).unwrap_or(NodeId::WORLD)));
                 continue;
             }
-            let mut best = [(0, NodeId::WORLD); AT_ONCE];
-            for drawer in &self.nodes {
+            let mut best = [(0, NodeId::WORLD); BATCH_SIZE];
+            for candidate in &self.nodes {
                 for (best, position) in best.iter_mut().zip(positions) {
-                    let drawn = mix(position ^ drawer.seed);
-                    *best = if drawn >= best.0 { (drawn, drawer.node) } else { *best };
+                    let hash = mix(position ^ candidate.seed);
+                    *best = if hash >= best.0 { (hash, candidate.node) } else { *best };
                 }
             }
-            held.extend(best[..positions.len()].iter().map(|(_, node)| *node));
+            assignments.extend(best[..positions.len()].iter().map(|(_, node)| *node));
         }
     }
 
     fn share(&self, node: NodeId) -> u32 {
-        let all: u64 = self.nodes.iter().map(|drawer| u64::from(drawer.weight)).sum();
-        let own = self.nodes.iter().find(|drawer| drawer.node == node);
-        own.map_or(0, |drawer| (u64::from(drawer.weight) * 1_000_000 / all.max(1)) as u32)
+        let total: u64 = self.nodes.iter().map(|candidate| u64::from(candidate.weight)).sum();
+        let own = self.nodes.iter().find(|candidate| candidate.node == node);
+        own.map_or(0, |candidate| (u64::from(candidate.weight) * 1_000_000 / total.max(1)) as u32)
     }
 
-    fn bytes(&self) -> u64 {
+    fn memory_bytes(&self) -> u64 {
         16 * self.nodes.len() as u64
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        self.nodes.retain(|drawer| drawer.node != place.node);
-        let seed = Family::Xxh3.of(place.name.as_bytes());
-        let drawer = Drawer { seed, node: place.node, weight: place.weight.max(1) };
-        let at = self.nodes.partition_point(|other| other.node < place.node);
-        self.nodes.insert(at, drawer);
-        self.uneven = self.nodes.iter().any(|drawer| drawer.weight != self.nodes[0].weight);
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        self.nodes.retain(|candidate| candidate.node != spec.node);
+        let seed = HashFunction::Xxh3.hash_bytes(spec.name.as_bytes());
+        let candidate = SeededNode { seed, node: spec.node, weight: spec.weight.max(1) };
+        let at = self.nodes.partition_point(|other| other.node < spec.node);
+        self.nodes.insert(at, candidate);
+        self.weighted = self.nodes.iter().any(|candidate| candidate.weight != self.nodes[0].weight);
     }
 
     fn leave(&mut self, node: NodeId) {
-        self.nodes.retain(|drawer| drawer.node != node);
-        self.uneven = self.nodes.iter().any(|drawer| drawer.weight != self.nodes[0].weight);
+        self.nodes.retain(|candidate| candidate.node != node);
+        self.weighted = self.nodes.iter().any(|candidate| candidate.weight != self.nodes[0].weight);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::keys::Filling;
+    use super::super::keys::KeySetBuilder;
     use super::*;
 
     #[test]
@@ -176,15 +183,15 @@ mod tests {
         clippy::disallowed_methods,
         reason = "the host's logarithm is what ours is held against"
     )]
-    fn the_logarithm_is_the_logarithm() {
+    fn ln_matches_std() {
         for bits in [1, 3, u64::MAX, u64::MAX / 2, u64::MAX / 3, 1 << 40, 0x1234_5678_9abc_def0] {
             let wanted = (bits as f64 / (u64::MAX as f64 + 1.0)).ln();
-            assert!((log_of(bits) - wanted).abs() < 1e-11 + wanted.abs() * 1e-11, "{bits}");
+            assert!((ln_unit(bits) - wanted).abs() < 1e-11 + wanted.abs() * 1e-11, "{bits}");
         }
     }
 
     #[test]
-    fn what_is_passed_over_would_not_have_reached_the_score() {
+    fn score_bound_never_skips_a_winner() {
         for round in 0..200_000_u64 {
             let (one, other) = (mix(round), mix(round ^ 0x5a5a_0000));
             // Include variates near 1 and near each other, where scores are close.
@@ -199,38 +206,39 @@ mod tests {
     }
 
     #[test]
-    fn many_keys_go_where_each_would() {
+    fn batch_matches_single_lookups() {
         let texts: Vec<_> = (0..1_000).map(|number| alloc::format!("key:{number}")).collect();
-        let mut keys = Filling::default();
+        let mut keys = KeySetBuilder::default();
         assert!(texts.iter().all(|text| keys.push(text.as_bytes())));
         let keys = keys.finish();
         for weight in [100, 200] {
             let mut nodes = Rendezvous::default();
-            let mut held = Vec::new();
-            nodes.place(&keys, 0..70, &mut held);
-            assert_eq!(held, [NodeId::WORLD; 70]);
+            let mut assignments = Vec::new();
+            nodes.place_keys(&keys, 0..70, &mut assignments);
+            assert_eq!(assignments, [NodeId::WORLD; 70]);
             for (number, name) in (0..).zip(["n1", "n2", "n3"]) {
                 let weight = if number == 1 { weight } else { 100 };
-                nodes.join(&Place { node: NodeId(number), name, weight });
+                nodes.join(&NodeSpec { node: NodeId(number), name, weight });
             }
-            held.clear();
-            nodes.place(&keys, 3..1_000, &mut held);
-            let each = (3..1_000).map(|at| nodes.owner(keys.spot(at)).expect("there are nodes"));
-            assert!(held.iter().copied().eq(each), "{weight}");
+            assignments.clear();
+            nodes.place_keys(&keys, 3..1_000, &mut assignments);
+            let each =
+                (3..1_000).map(|at| nodes.owner(keys.hashed_key(at)).expect("there are nodes"));
+            assert!(assignments.iter().copied().eq(each), "{weight}");
         }
     }
 
     #[test]
-    fn shares_are_as_the_weights() {
+    fn shares_follow_weights() {
         let mut nodes = Rendezvous::default();
         for (number, name) in ["n1", "n2", "n3", "n4"].iter().enumerate() {
             let (node, weight) = (NodeId(number as u32), 100 * (number as u32 + 1));
-            nodes.join(&Place { node, name, weight });
+            nodes.join(&NodeSpec { node, name, weight });
         }
         let mut counts = [0_u32; 4];
         for key in 0..400_000 {
-            let spot = Spot { position: mix(key), key: &[] };
-            let node = nodes.owner(spot).expect("there are nodes");
+            let hashed = HashedKey { position: mix(key), key: &[] };
+            let node = nodes.owner(hashed).expect("there are nodes");
             counts[node.0 as usize] += 1;
         }
         for (number, count) in counts.iter().enumerate() {

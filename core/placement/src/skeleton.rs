@@ -5,74 +5,79 @@
 //! takes the position of one that leaves.
 
 use super::rendezvous::score;
-use super::{Owners, Place, Placement, Spot};
+use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::hash::{Family, mix};
+use shardlab_base::hash::{HashFunction, mix};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skeleton {
-    fan: usize,
+    fanout: usize,
     nodes: Vec<(NodeId, u64, u32)>,
     /// Prefix sums of node weights, ending with the total.
-    sums: Vec<u64>,
+    prefix_weights: Vec<u64>,
 }
 
 impl Skeleton {
     #[must_use]
-    pub fn new(fan: u32) -> Self {
-        Self { fan: fan.clamp(2, 64) as usize, nodes: Vec::new(), sums: alloc::vec![0] }
+    pub fn new(fanout: u32) -> Self {
+        Self {
+            fanout: fanout.clamp(2, 64) as usize,
+            nodes: Vec::new(),
+            prefix_weights: alloc::vec![0],
+        }
     }
 
-    fn weigh(&mut self) {
-        self.sums = alloc::vec![0];
+    fn rebuild_prefix_weights(&mut self) {
+        self.prefix_weights = alloc::vec![0];
         let mut sum = 0;
         for (.., weight) in &self.nodes {
             sum += u64::from(*weight);
-            self.sums.push(sum);
+            self.prefix_weights.push(sum);
         }
     }
 
     fn descend(&self, key: u64) -> Option<NodeId> {
-        let (nodes, sums) = (self.nodes.as_slice(), self.sums.as_slice());
+        let (nodes, prefix_weights) = (self.nodes.as_slice(), self.prefix_weights.as_slice());
         let len = nodes.len();
         if len == 0 {
             return None;
         }
         let mut width = 1;
         while width < len {
-            width *= self.fan;
+            width *= self.fanout;
         }
         let mut first = 0;
         while width > 1 {
-            width /= self.fan;
+            width /= self.fanout;
             // Hash, weight and first leaf of the best child so far.
             let mut best: Option<(u64, u32, usize)> = None;
-            for child in 0..self.fan {
+            for child in 0..self.fanout {
                 let from = first + child * width;
                 if from >= len {
                     break;
                 }
                 let to = (from + width).min(len);
-                let weight = (sums[to] - sums[from]).min(u64::from(u32::MAX)) as u32;
+                let weight =
+                    (prefix_weights[to] - prefix_weights[from]).min(u64::from(u32::MAX)) as u32;
                 // Branches are seeded by position, leaves by node name.
                 let seed = match width {
                     1 => nodes[from].1,
                     _ => mix((from as u64) << 32 | width as u64),
                 };
-                let drawn = mix(key ^ seed);
+                let hash = mix(key ^ seed);
                 // Skip the logarithm when one child dominates in both hash and weight.
-                let wins = best.is_none_or(|(highest, heaviest, _)| {
-                    if drawn > highest && weight >= heaviest {
+                let wins = best.is_none_or(|(best_hash, best_weight, _)| {
+                    if hash > best_hash && weight >= best_weight {
                         true
-                    } else if drawn <= highest && weight <= heaviest {
+                    } else if hash <= best_hash && weight <= best_weight {
                         false
                     } else {
-                        score(drawn, weight) > score(highest, heaviest)
+                        score(hash, weight) > score(best_hash, best_weight)
                     }
                 });
                 if wins {
-                    best = Some((drawn, weight, from));
+                    best = Some((hash, weight, from));
                 }
             }
             first = best.map_or(first, |(.., from)| from);
@@ -82,10 +87,10 @@ impl Skeleton {
 }
 
 impl Placement for Skeleton {
-    fn owners(&self, spot: Spot<'_>, count: usize) -> Owners {
+    fn owners(&self, hashed: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         let wanted = count.min(self.nodes.len());
-        let mut key = spot.position;
+        let mut key = hashed.position;
         for _ in 0..64 * count {
             if owners.len() >= wanted {
                 return owners;
@@ -95,39 +100,39 @@ impl Placement for Skeleton {
             }
             key = mix(key ^ 0x736b_656c);
         }
-        let row: Vec<NodeId> = self.nodes.iter().map(|(node, ..)| *node).collect();
-        owners.fill(&row, 0, wanted);
+        let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, ..)| *node).collect();
+        owners.fill(&nodes, 0, wanted);
         owners
     }
 
-    fn owner(&self, spot: Spot<'_>) -> Option<NodeId> {
-        self.descend(spot.position)
+    fn owner(&self, hashed: HashedKey<'_>) -> Option<NodeId> {
+        self.descend(hashed.position)
     }
 
     fn share(&self, node: NodeId) -> u32 {
-        let all = self.sums.last().copied().unwrap_or(0).max(1);
+        let total = self.prefix_weights.last().copied().unwrap_or(0).max(1);
         let own = self.nodes.iter().find(|(other, ..)| *other == node);
-        own.map_or(0, |(.., weight)| (u64::from(*weight) * 1_000_000 / all) as u32)
+        own.map_or(0, |(.., weight)| (u64::from(*weight) * 1_000_000 / total) as u32)
     }
 
-    fn bytes(&self) -> u64 {
+    fn memory_bytes(&self) -> u64 {
         24 * self.nodes.len() as u64
     }
 
-    fn join(&mut self, place: &Place<'_>) {
-        let seed = Family::Xxh3.of(place.name.as_bytes());
-        match self.nodes.iter_mut().find(|(node, ..)| *node == place.node) {
-            Some(known) => known.2 = place.weight.max(1),
-            None => self.nodes.push((place.node, seed, place.weight.max(1))),
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        let seed = HashFunction::Xxh3.hash_bytes(spec.name.as_bytes());
+        match self.nodes.iter_mut().find(|(node, ..)| *node == spec.node) {
+            Some(known) => known.2 = spec.weight.max(1),
+            None => self.nodes.push((spec.node, seed, spec.weight.max(1))),
         }
-        self.weigh();
+        self.rebuild_prefix_weights();
     }
 
     fn leave(&mut self, node: NodeId) {
         if let Some(at) = self.nodes.iter().position(|(other, ..)| *other == node) {
             self.nodes.swap_remove(at);
         }
-        self.weigh();
+        self.rebuild_prefix_weights();
     }
 }
 
@@ -137,21 +142,21 @@ mod tests {
     use alloc::format;
 
     #[test]
-    fn shares_are_as_the_weights_and_a_branch_takes_what_its_nodes_weigh() {
+    fn shares_follow_weights() {
         for weights in [[100; 7], [100, 200, 300, 100, 50, 250, 100]] {
             let mut tree = Skeleton::new(3);
             for (number, weight) in (0..).zip(weights) {
                 let name = format!("n{number}");
-                tree.join(&Place { node: NodeId(number), name: &name, weight });
+                tree.join(&NodeSpec { node: NodeId(number), name: &name, weight });
             }
             let mut counts = [0_u32; 7];
             for key in 0..140_000 {
-                let node = tree.owner(Spot { position: mix(key), key: &[] });
+                let node = tree.owner(HashedKey { position: mix(key), key: &[] });
                 counts[node.map_or(0, NodeId::index)] += 1;
             }
-            let all: u32 = weights.iter().sum();
+            let total: u32 = weights.iter().sum();
             for (count, weight) in counts.into_iter().zip(weights) {
-                let wanted = 140_000 / all * weight;
+                let wanted = 140_000 / total * weight;
                 assert!(count.abs_diff(wanted) < 900, "{counts:?} for {weights:?}");
             }
         }

@@ -1,10 +1,10 @@
 //! Configuration and cost estimates of placement strategies.
 
-use super::layered::Level;
-use super::ring::Circle;
-use super::slots::Slotting;
+use super::layered::PartitionLevel;
+use super::ring::HashSpace;
+use super::slots::SlotHash;
 use alloc::rc::Rc;
-use shardlab_base::hash::Family;
+use shardlab_base::hash::HashFunction;
 use shardlab_base::hash::tagged;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,16 +14,16 @@ pub enum Strategy {
     /// Consistent hashing with `vnodes` points per node of weight 100.
     Ring {
         vnodes: u32,
-        circle: Circle,
+        space: HashSpace,
     },
-    Laid {
+    ManualRing {
         /// Node names and ring positions.
         points: Rc<[(Rc<str>, u64)]>,
     },
     Rendezvous,
     /// Hierarchical rendezvous hashing.
     Skeleton {
-        fan: u32,
+        fanout: u32,
     },
     Jump,
     Maglev {
@@ -36,22 +36,22 @@ pub enum Strategy {
     Bounded {
         vnodes: u32,
         /// How far a node may exceed the mean load.
-        over: u32,
+        slack_percent: u32,
     },
     Anchor {
         capacity: u32,
     },
     Slots {
         count: u32,
-        slotting: Slotting,
+        slotting: SlotHash,
     },
     Range {
         /// Initial split points.
         splits: Rc<[Rc<str>]>,
         /// Without `splits`, the keys are divided into this many ranges per node.
-        each: u32,
+        ranges_per_node: u32,
         /// A range with more keys than this is split.
-        most: Option<u32>,
+        split_threshold: Option<u32>,
     },
     /// The first part of a key decides, by a table.
     List {
@@ -61,7 +61,7 @@ pub enum Strategy {
     /// Composite partitioning.
     Layered {
         /// The levels, the outermost first.
-        levels: Rc<[Level]>,
+        levels: Rc<[PartitionLevel]>,
     },
     /// An entry for each tenant.
     Directory,
@@ -69,17 +69,17 @@ pub enum Strategy {
 
 tagged!(Strategy {
     0 Modulo,
-    1 Ring { vnodes, circle },
-    2 Laid { points },
+    1 Ring { vnodes, space },
+    2 ManualRing { points },
     3 Rendezvous,
-    4 Skeleton { fan },
+    4 Skeleton { fanout },
     5 Jump,
     6 Maglev { size },
     7 MultiProbe { probes },
-    8 Bounded { vnodes, over },
+    8 Bounded { vnodes, slack_percent },
     9 Anchor { capacity },
     10 Slots { count, slotting },
-    11 Range { splits, each, most },
+    11 Range { splits, ranges_per_node, split_threshold },
     12 List { values },
     13 Layered { levels },
     14 Directory,
@@ -87,22 +87,22 @@ tagged!(Strategy {
 
 /// Estimated work in visits to a node, point or slot, used to reject oversized placements up front.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Work {
+pub struct PlacementCost {
     /// Joining all initial nodes.
-    pub start: u64,
+    pub build: u64,
     /// One join or leave.
     pub change: u64,
     pub lookup: u64,
 }
 
-impl Work {
+impl PlacementCost {
     #[must_use]
-    pub fn first(&self, keys: u64) -> u64 {
-        self.start.saturating_add(keys.saturating_mul(self.lookup))
+    pub fn initial(&self, keys: u64) -> u64 {
+        self.build.saturating_add(keys.saturating_mul(self.lookup))
     }
 
     #[must_use]
-    pub fn again(&self, keys: u64) -> u64 {
+    pub fn after_change(&self, keys: u64) -> u64 {
         self.change.saturating_add(keys.saturating_mul(self.lookup))
     }
 }
@@ -110,7 +110,7 @@ impl Work {
 impl Strategy {
     /// True if a node of twice the weight holds twice as many keys.
     #[must_use]
-    pub fn weighs(&self) -> bool {
+    pub fn supports_weights(&self) -> bool {
         !matches!(
             self,
             Self::Modulo
@@ -122,18 +122,19 @@ impl Strategy {
     }
 
     #[must_use]
-    pub fn work(&self, nodes: u64) -> Work {
-        let one_by_one = |change: u64, lookup| Work { start: nodes * change / 2, change, lookup };
+    pub fn estimate_cost(&self, nodes: u64) -> PlacementCost {
+        let one_by_one =
+            |change: u64, lookup| PlacementCost { build: nodes * change / 2, change, lookup };
         match self {
             // Populating takes about log(size) random probes per slot.
             Self::Maglev { size } => {
                 let fill = 40 * u64::from(*size) + nodes;
-                Work { start: fill, change: fill, lookup: 16 }
+                PlacementCost { build: fill, change: fill, lookup: 16 }
             }
             Self::Ring { vnodes, .. } => one_by_one(nodes * u64::from(*vnodes) + 64, 16),
             // Less slack means more full nodes to skip.
-            Self::Bounded { vnodes, over } => {
-                let passed = 1_000 / u64::from(*over).pow(2).max(1);
+            Self::Bounded { vnodes, slack_percent } => {
+                let passed = 1_000 / u64::from(*slack_percent).pow(2).max(1);
                 one_by_one(nodes * u64::from(*vnodes) + 64, 16 + passed)
             }
             Self::Rendezvous => one_by_one(nodes + 64, nodes + 4),
@@ -141,7 +142,7 @@ impl Strategy {
             Self::Skeleton { .. } | Self::Jump | Self::Anchor { .. } => one_by_one(nodes + 64, 64),
             Self::Slots { count, .. } => one_by_one(2 * u64::from(*count) + 64, 16),
             Self::Modulo
-            | Self::Laid { .. }
+            | Self::ManualRing { .. }
             | Self::Range { .. }
             | Self::List { .. }
             | Self::Layered { .. }
@@ -152,17 +153,17 @@ impl Strategy {
     /// A 64-bit XXH3 ring.
     #[must_use]
     pub fn ring(vnodes: u32) -> Self {
-        Self::Ring { vnodes, circle: Circle::Wide(Family::Xxh3) }
+        Self::Ring { vnodes, space: HashSpace::Wide(HashFunction::Xxh3) }
     }
 
     /// The strategy's name in scenarios.
     #[must_use]
-    pub fn word(&self) -> &'static str {
+    pub fn keyword(&self) -> &'static str {
         match self {
             Self::Modulo => "modulo",
-            Self::Ring { circle: Circle::Ketama, .. } => "ketama",
-            Self::Ring { circle: Circle::Cassandra | Circle::Random, .. } => "cassandra",
-            Self::Ring { .. } | Self::Laid { .. } => "ring",
+            Self::Ring { space: HashSpace::Ketama, .. } => "ketama",
+            Self::Ring { space: HashSpace::Cassandra | HashSpace::Random, .. } => "cassandra",
+            Self::Ring { .. } | Self::ManualRing { .. } => "ring",
             Self::Rendezvous => "rendezvous",
             Self::Skeleton { .. } => "skeleton",
             Self::Jump => "jump",
@@ -179,13 +180,13 @@ impl Strategy {
     }
 
     #[must_use]
-    pub fn keeps_order(&self) -> bool {
+    pub fn preserves_order(&self) -> bool {
         matches!(self, Self::Range { .. })
     }
 
     /// True if where a key goes depends on the keys before it.
     #[must_use]
-    pub fn is_by_load(&self) -> bool {
+    pub fn is_load_dependent(&self) -> bool {
         matches!(self, Self::Bounded { .. })
     }
 }

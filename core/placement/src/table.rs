@@ -5,37 +5,40 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Table {
-    pieces: Vec<NodeId>,
+pub struct PartitionTable {
+    partitions: Vec<NodeId>,
     nodes: Vec<(NodeId, u32)>,
 }
 
-impl Table {
+impl PartitionTable {
     #[must_use]
-    pub fn new(pieces: u32) -> Self {
-        Self { pieces: alloc::vec![NodeId::WORLD; pieces.max(1) as usize], nodes: Vec::new() }
+    pub fn new(partitions: u32) -> Self {
+        Self {
+            partitions: alloc::vec![NodeId::WORLD; partitions.max(1) as usize],
+            nodes: Vec::new(),
+        }
     }
 
     /// The owner of each partition.
     #[must_use]
-    pub fn pieces(&self) -> &[NodeId] {
-        &self.pieces
+    pub fn partitions(&self) -> &[NodeId] {
+        &self.partitions
     }
 
     #[must_use]
-    pub fn node(&self, piece: usize) -> Option<NodeId> {
-        self.pieces.get(piece).copied().filter(|node| *node != NodeId::WORLD)
+    pub fn node(&self, partition: usize) -> Option<NodeId> {
+        self.partitions.get(partition).copied().filter(|node| *node != NodeId::WORLD)
     }
 
     /// The partition's owner, followed by the next nodes in join order as replicas.
     #[must_use]
-    pub fn owners(&self, piece: usize, count: usize) -> Owners {
+    pub fn owners(&self, partition: usize, count: usize) -> Owners {
         let mut owners = Owners::NONE;
-        let Some(first) = self.node(piece) else { return owners };
+        let Some(first) = self.node(partition) else { return owners };
         owners.add(first);
         let at = self.nodes.iter().position(|(node, _)| *node == first).unwrap_or(0);
-        let row = self.nodes.iter().map(|(node, _)| *node);
-        for node in row.clone().skip(at + 1).chain(row) {
+        let nodes = self.nodes.iter().map(|(node, _)| *node);
+        for node in nodes.clone().skip(at + 1).chain(nodes) {
             if owners.len() >= count.min(self.nodes.len()) {
                 break;
             }
@@ -47,18 +50,18 @@ impl Table {
     /// The node's share of partitions, in millionths.
     #[must_use]
     pub fn share(&self, node: NodeId) -> u32 {
-        let own = self.pieces.iter().filter(|owner| **owner == node).count() as u64;
-        (own * 1_000_000 / self.pieces.len() as u64) as u32
+        let owned = self.partitions.iter().filter(|owner| **owner == node).count() as u64;
+        (owned * 1_000_000 / self.partitions.len() as u64) as u32
     }
 
     #[must_use]
-    pub fn bytes(&self) -> u64 {
-        2 * self.pieces.len() as u64 + 8 * self.nodes.len() as u64
+    pub fn memory_bytes(&self) -> u64 {
+        2 * self.partitions.len() as u64 + 8 * self.nodes.len() as u64
     }
 
-    pub fn give(&mut self, piece: usize, node: NodeId) {
-        if let Some(place) = self.pieces.get_mut(piece) {
-            *place = node;
+    pub fn assign(&mut self, partition: usize, node: NodeId) {
+        if let Some(owner) = self.partitions.get_mut(partition) {
+            *owner = node;
         }
     }
 
@@ -67,55 +70,55 @@ impl Table {
             Some(known) => known.1 = weight.max(1),
             None => self.nodes.push((node, weight.max(1))),
         }
-        self.settle();
+        self.rebalance();
     }
 
     pub fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|(other, _)| *other != node);
-        self.settle();
+        self.rebalance();
     }
 
     /// Brings each node to its weighted quota, moving only surplus partitions.
-    fn settle(&mut self) {
-        let len = self.pieces.len() as u64;
-        let all: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
-        if all == 0 {
-            self.pieces.fill(NodeId::WORLD);
+    fn rebalance(&mut self) {
+        let len = self.partitions.len() as u64;
+        let total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
+        if total_weight == 0 {
+            self.partitions.fill(NodeId::WORLD);
             return;
         }
         // Largest remainder method; ties go to the earlier node.
-        let part = |weight: u32| len * u64::from(weight) / all;
-        let mut room: Vec<u64> = self.nodes.iter().map(|(_, weight)| part(*weight)).collect();
-        let mut order: Vec<usize> = (0..room.len()).collect();
-        let rest = |at: usize| len * u64::from(self.nodes[at].1) % all;
-        order.sort_by(|one, two| (rest(*two), *one).cmp(&(rest(*one), *two)));
-        let over = len - room.iter().sum::<u64>();
-        for at in order.into_iter().take(over as usize) {
-            room[at] += 1;
+        let quota = |weight: u32| len * u64::from(weight) / total_weight;
+        let mut remaining: Vec<u64> = self.nodes.iter().map(|(_, weight)| quota(*weight)).collect();
+        let mut order: Vec<usize> = (0..remaining.len()).collect();
+        let remainder = |at: usize| len * u64::from(self.nodes[at].1) % total_weight;
+        order.sort_by(|one, two| (remainder(*two), *one).cmp(&(remainder(*one), *two)));
+        let leftover = len - remaining.iter().sum::<u64>();
+        for at in order.into_iter().take(leftover as usize) {
+            remaining[at] += 1;
         }
         // Sorted for binary search, since every partition needs a lookup.
-        let mut rows: Vec<(NodeId, usize)> =
+        let mut node_indexes: Vec<(NodeId, usize)> =
             self.nodes.iter().enumerate().map(|(at, (node, _))| (*node, at)).collect();
-        rows.sort();
-        let mut homeless = Vec::new();
+        node_indexes.sort();
+        let mut unassigned = Vec::new();
         let mut last: Option<(NodeId, usize)> = None;
-        for (piece, owner) in self.pieces.iter().enumerate() {
+        for (partition, owner) in self.partitions.iter().enumerate() {
             if last.is_none_or(|(node, _)| node != *owner) {
-                let row = rows.binary_search_by_key(owner, |(node, _)| *node);
-                last = row.ok().map(|row| rows[row]);
+                let row = node_indexes.binary_search_by_key(owner, |(node, _)| *node);
+                last = row.ok().map(|row| node_indexes[row]);
             }
             match last {
-                Some((_, at)) if room[at] > 0 => room[at] -= 1,
-                _ => homeless.push(piece),
+                Some((_, at)) if remaining[at] > 0 => remaining[at] -= 1,
+                _ => unassigned.push(partition),
             }
         }
         let mut at = 0;
-        for piece in homeless {
-            while at + 1 < room.len() && room[at] == 0 {
+        for partition in unassigned {
+            while at + 1 < remaining.len() && remaining[at] == 0 {
                 at += 1;
             }
-            self.pieces[piece] = self.nodes[at].0;
-            room[at] = room[at].saturating_sub(1);
+            self.partitions[partition] = self.nodes[at].0;
+            remaining[at] = remaining[at].saturating_sub(1);
         }
     }
 }
@@ -125,18 +128,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_thousand_pieces_from_three_to_four_nodes_move_eighty_three_from_each() {
-        let mut table = Table::new(1_000);
+    fn new_node_takes_evenly_from_others() {
+        let mut table = PartitionTable::new(1_000);
         for node in 0..3 {
             table.join(NodeId(node), 100);
         }
         let before = table.clone();
         table.join(NodeId(3), 100);
         let mut given = [0; 3];
-        for (was, is) in before.pieces().iter().zip(table.pieces()) {
-            if was != is {
-                assert_eq!(*is, NodeId(3));
-                given[was.0 as usize] += 1;
+        for (old, new) in before.partitions().iter().zip(table.partitions()) {
+            if old != new {
+                assert_eq!(*new, NodeId(3));
+                given[old.0 as usize] += 1;
             }
         }
         assert_eq!(given.iter().sum::<i32>(), 250);
@@ -144,20 +147,21 @@ mod tests {
     }
 
     #[test]
-    fn weights_and_leaving_move_only_what_must() {
-        let mut table = Table::new(100);
+    fn leave_moves_only_departed_partitions() {
+        let mut table = PartitionTable::new(100);
         for (node, weight) in [(0, 100), (1, 100), (2, 200)] {
             table.join(NodeId(node), weight);
         }
         assert_eq!([0, 1, 2].map(|n| table.share(NodeId(n))), [250_000, 250_000, 500_000]);
         let before = table.clone();
         table.leave(NodeId(0));
-        let moved = before.pieces().iter().zip(table.pieces()).filter(|(was, is)| was != is);
+        let moved =
+            before.partitions().iter().zip(table.partitions()).filter(|(old, new)| old != new);
         // 67 and 33 of a hundred: n2 gains 8, n3 gains 17, and nothing else moves.
         assert_eq!(moved.count(), 25);
         table.leave(NodeId(1));
         table.leave(NodeId(2));
         assert_eq!(table.node(5), None);
-        assert!(Table::new(0).owners(0, 3).is_empty());
+        assert!(PartitionTable::new(0).owners(0, 3).is_empty());
     }
 }

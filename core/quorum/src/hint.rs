@@ -5,100 +5,109 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Span, Time};
+use shardlab_base::{Duration, NodeId, Time};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hint<T> {
-    pub home: NodeId,
+    pub target: NodeId,
     /// Start of the TTL, on a local clock that is monotonic across restarts.
     pub since: Time,
-    pub what: T,
+    pub payload: T,
     /// Unique within the store.
-    pub number: u64,
+    pub id: u64,
 }
 
 /// One node's hints, oldest first.
 #[derive(Clone, Debug)]
-pub struct Hints<T> {
-    limit: usize,
-    lasts: Span,
-    kept: VecDeque<Hint<T>>,
-    next: u64,
+pub struct HintStore<T> {
+    capacity: usize,
+    ttl: Duration,
+    entries: VecDeque<Hint<T>>,
+    next_id: u64,
     /// Hints rejected because the store was full.
-    pub refused: u64,
+    pub rejected: u64,
     /// Hints dropped after their TTL.
     pub expired: u64,
 }
 
-impl<T> Hints<T> {
+impl<T> HintStore<T> {
     #[must_use]
-    pub fn new(limit: usize, lasts: Span) -> Self {
-        Self { limit, lasts, kept: VecDeque::new(), next: 0, refused: 0, expired: 0 }
+    pub fn new(capacity: usize, ttl: Duration) -> Self {
+        Self { capacity, ttl, entries: VecDeque::new(), next_id: 0, rejected: 0, expired: 0 }
     }
 
     /// Restores persisted hints with their IDs and ages. New IDs continue after the highest.
     #[must_use]
-    pub fn restored(limit: usize, lasts: Span, kept: impl IntoIterator<Item = Hint<T>>) -> Self {
-        let mut kept: Vec<Hint<T>> = kept.into_iter().collect();
-        kept.sort_by_key(|it| it.number);
-        let next = kept.last().map_or(0, |hint| hint.number.saturating_add(1));
-        Self { kept: kept.into(), next, ..Self::new(limit, lasts) }
+    pub fn restored(
+        capacity: usize,
+        ttl: Duration,
+        entries: impl IntoIterator<Item = Hint<T>>,
+    ) -> Self {
+        let mut entries: Vec<Hint<T>> = entries.into_iter().collect();
+        entries.sort_by_key(|it| it.id);
+        let next_id = entries.last().map_or(0, |hint| hint.id.saturating_add(1));
+        Self { entries: entries.into(), next_id, ..Self::new(capacity, ttl) }
     }
 
     /// Oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &Hint<T>> {
-        self.kept.iter()
+        self.entries.iter()
     }
 
     /// Returns the hint's ID, or `None` if the store is full; a rejected hint must not count
     /// towards a quorum. `since` may lie in the future, so that a hint that does count never
     /// expires.
-    pub fn keep(&mut self, home: NodeId, what: T, (since, now): (Time, Time)) -> Option<u64> {
+    pub fn store(&mut self, target: NodeId, payload: T, (since, now): (Time, Time)) -> Option<u64> {
         self.expire(now);
-        if self.kept.len() >= self.limit {
-            self.refused = self.refused.saturating_add(1);
+        if self.entries.len() >= self.capacity {
+            self.rejected = self.rejected.saturating_add(1);
             return None;
         }
-        let number = self.next;
-        self.next += 1;
-        self.kept.push_back(Hint { home, since, what, number });
-        Some(number)
+        let id = self.next_id;
+        self.next_id += 1;
+        self.entries.push_back(Hint { target, since, payload, id });
+        Some(id)
     }
 
     /// The oldest hints for `target`. They remain stored until `acknowledge`.
-    pub fn due(&mut self, home: NodeId, most: usize, now: Time) -> impl Iterator<Item = &Hint<T>> {
+    pub fn pending_for(
+        &mut self,
+        target: NodeId,
+        limit: usize,
+        now: Time,
+    ) -> impl Iterator<Item = &Hint<T>> {
         self.expire(now);
-        self.kept.iter().filter(move |hint| hint.home == home).take(most)
+        self.entries.iter().filter(move |hint| hint.target == target).take(limit)
     }
 
     /// Replaces a hint's payload, preserving its ID and age.
-    pub fn replace(&mut self, number: u64, what: T) {
-        let at = self.kept.binary_search_by(|hint| hint.number.cmp(&number));
-        if let Some(hint) = at.ok().and_then(|at| self.kept.get_mut(at)) {
-            hint.what = what;
+    pub fn replace(&mut self, id: u64, payload: T) {
+        let at = self.entries.binary_search_by(|hint| hint.id.cmp(&id));
+        if let Some(hint) = at.ok().and_then(|at| self.entries.get_mut(at)) {
+            hint.payload = payload;
         }
     }
 
     /// Removes a delivered hint. Returns whether it was still stored.
-    pub fn done(&mut self, number: u64) -> bool {
-        let at = self.kept.binary_search_by(|hint| hint.number.cmp(&number));
-        at.is_ok_and(|at| self.kept.remove(at).is_some())
+    pub fn acknowledge(&mut self, id: u64) -> bool {
+        let at = self.entries.binary_search_by(|hint| hint.id.cmp(&id));
+        at.is_ok_and(|at| self.entries.remove(at).is_some())
     }
 
     #[must_use]
     pub fn len(&self) -> usize {
-        self.kept.len()
+        self.entries.len()
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.kept.is_empty()
+        self.entries.is_empty()
     }
 
     fn expire(&mut self, now: Time) {
-        let (before, lasts) = (self.kept.len(), self.lasts);
-        self.kept.retain(|hint| now.since(hint.since) <= lasts);
-        self.expired = self.expired.saturating_add((before - self.kept.len()) as u64);
+        let (before, ttl) = (self.entries.len(), self.ttl);
+        self.entries.retain(|hint| now.since(hint.since) <= ttl);
+        self.expired = self.expired.saturating_add((before - self.entries.len()) as u64);
     }
 }
 
@@ -108,64 +117,65 @@ mod tests {
     use shardlab_base::Rng;
 
     #[test]
-    fn a_restart_keeps_numbers_and_ages() {
-        let mut hints = Hints::new(8, Span(100));
-        let numbers: Vec<u64> = (0..4)
-            .filter_map(|at| hints.keep(NodeId(1), at, (Time(10 * at), Time(10 * at))))
+    fn restart_preserves_ids_and_ages() {
+        let mut hints = HintStore::new(8, Duration(100));
+        let ids: Vec<u64> = (0..4)
+            .filter_map(|at| hints.store(NodeId(1), at, (Time(10 * at), Time(10 * at))))
             .collect();
-        assert!(hints.done(numbers[1]));
-        let kept: Vec<Hint<u64>> = hints.iter().cloned().collect();
-        let mut again = Hints::restored(8, Span(100), kept.into_iter().rev());
-        assert_eq!(again.keep(NodeId(2), 9, (Time(105), Time(105))), Some(numbers[3] + 1));
-        let left: Vec<u64> = again.iter().map(|hint| hint.number).collect();
-        assert_eq!(left, [numbers[2], numbers[3], numbers[3] + 1], "the first was too old");
-        assert_eq!(again.expired, 1);
+        assert!(hints.acknowledge(ids[1]));
+        let entries: Vec<Hint<u64>> = hints.iter().cloned().collect();
+        let mut restored = HintStore::restored(8, Duration(100), entries.into_iter().rev());
+        assert_eq!(restored.store(NodeId(2), 9, (Time(105), Time(105))), Some(ids[3] + 1));
+        let left: Vec<u64> = restored.iter().map(|hint| hint.id).collect();
+        assert_eq!(left, [ids[2], ids[3], ids[3] + 1], "the first was too old");
+        assert_eq!(restored.expired, 1);
     }
 
     #[test]
-    fn hints_are_a_plain_list_with_room_and_an_end() {
+    fn matches_bounded_list_with_ttl() {
         let mut counted = [0; 3];
         for seed in 0..300 {
             let mut rng = Rng::derive(seed, 6);
-            let (limit, lasts) = (rng.between(1, 8) as usize, Span(rng.between(20, 200)));
-            let mut hints = Hints::new(limit, lasts);
-            let mut plain: Vec<(u64, NodeId, Time)> = Vec::new();
-            let (mut now, mut expired, mut refused) = (Time::ZERO, 0, 0);
-            for what in 0..100_u64 {
-                now += Span(rng.below(20));
-                let before = plain.len();
+            let (capacity, ttl) = (rng.between(1, 8) as usize, Duration(rng.between(20, 200)));
+            let mut hints = HintStore::new(capacity, ttl);
+            let mut model: Vec<(u64, NodeId, Time)> = Vec::new();
+            let (mut now, mut expired, mut rejected) = (Time::ZERO, 0, 0);
+            for payload in 0..100_u64 {
+                now += Duration(rng.below(20));
+                let before = model.len();
                 let node = NodeId(rng.below(3) as u32);
                 match rng.below(3) {
                     0 => {
-                        plain.retain(|(_, _, since)| now.since(*since) <= lasts);
-                        expired += (before - plain.len()) as u64;
-                        let kept = hints.keep(node, what, (now, now));
-                        assert_eq!(kept.is_some(), plain.len() < limit);
-                        match kept {
-                            Some(number) => plain.push((number, node, now)),
-                            None => refused += 1,
+                        model.retain(|(_, _, since)| now.since(*since) <= ttl);
+                        expired += (before - model.len()) as u64;
+                        let stored = hints.store(node, payload, (now, now));
+                        assert_eq!(stored.is_some(), model.len() < capacity);
+                        match stored {
+                            Some(id) => model.push((id, node, now)),
+                            None => rejected += 1,
                         }
                     }
                     1 => {
-                        plain.retain(|(_, _, since)| now.since(*since) <= lasts);
-                        expired += (before - plain.len()) as u64;
-                        let due: Vec<u64> = hints.due(node, 2, now).map(|h| h.number).collect();
-                        let own = plain.iter().filter(|(_, home, _)| *home == node);
-                        assert!(own.take(2).map(|(number, ..)| *number).eq(due));
+                        model.retain(|(_, _, since)| now.since(*since) <= ttl);
+                        expired += (before - model.len()) as u64;
+                        let pending_for: Vec<u64> =
+                            hints.pending_for(node, 2, now).map(|h| h.id).collect();
+                        let for_node = model.iter().filter(|(_, target, _)| *target == node);
+                        assert!(for_node.take(2).map(|(id, ..)| *id).eq(pending_for));
                     }
                     _ => {
-                        let number = rng.below(what + 1);
-                        plain.retain(|(known, ..)| *known != number);
-                        let done = hints.done(number);
-                        assert_eq!(done, plain.len() < before);
+                        let id = rng.below(payload + 1);
+                        model.retain(|(known, ..)| *known != id);
+                        let done = hints.acknowledge(id);
+                        assert_eq!(done, model.len() < before);
                         counted[2] += u64::from(done);
                     }
                 }
-                assert_eq!((hints.len(), hints.is_empty()), (plain.len(), plain.is_empty()));
+                assert_eq!((hints.len(), hints.is_empty()), (model.len(), model.is_empty()));
             }
-            assert_eq!((hints.expired, hints.refused), (expired, refused), "seed {seed}");
+            assert_eq!((hints.expired, hints.rejected), (expired, rejected), "seed {seed}");
             counted[0] += expired;
-            counted[1] += refused;
+            counted[1] += rejected;
         }
         assert!(counted.iter().all(|count| *count > 100), "{counted:?}");
     }

@@ -3,7 +3,7 @@
 /// The number of replicas that must respond for an operation to succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
-pub enum Level {
+pub enum ConsistencyLevel {
     /// Writes only: any node, even one that just stores a hint.
     Any = 0,
     One = 1,
@@ -16,8 +16,8 @@ pub enum Level {
     All = 6,
 }
 
-impl Level {
-    pub const WORDS: [(&'static str, Self); 7] = [
+impl ConsistencyLevel {
+    pub const KEYWORDS: [(&'static str, Self); 7] = [
         ("ANY", Self::Any),
         ("ONE", Self::One),
         ("TWO", Self::Two),
@@ -28,26 +28,26 @@ impl Level {
     ];
 
     #[must_use]
-    pub fn word(self) -> &'static str {
-        Self::WORDS[self as usize].0
+    pub fn keyword(self) -> &'static str {
+        Self::KEYWORDS[self as usize].0
     }
 
     #[must_use]
-    pub fn named(word: &str) -> Option<Self> {
-        Self::WORDS.iter().find(|(known, _)| *known == word).map(|(_, level)| *level)
+    pub fn from_keyword(keyword: &str) -> Option<Self> {
+        Self::KEYWORDS.iter().find(|(known, _)| *known == keyword).map(|(_, level)| *level)
     }
 
     /// `local` counts the replicas in the coordinator's region. The result may exceed `replicas`,
     /// in which case every operation fails.
     #[must_use]
-    pub fn needs(self, copies: usize, local: usize) -> usize {
+    pub fn required_responses(self, replicas: usize, local: usize) -> usize {
         match self {
             Self::Any | Self::One => 1,
             Self::Two => 2,
             Self::Three => 3,
-            Self::Quorum => copies / 2 + 1,
+            Self::Quorum => replicas / 2 + 1,
             Self::LocalQuorum => local / 2 + 1,
-            Self::All => copies.max(1),
+            Self::All => replicas.max(1),
         }
     }
 
@@ -61,8 +61,8 @@ impl Level {
 /// Whether R + W > N, so that read and write quorums intersect. Does not apply to sloppy quorums:
 /// reads do not see hints.
 #[must_use]
-pub fn overlaps(read: usize, write: usize, copies: usize) -> bool {
-    read.saturating_add(write) > copies
+pub fn overlaps(read: usize, write: usize, replicas: usize) -> bool {
+    read.saturating_add(write) > replicas
 }
 
 #[cfg(test)]
@@ -70,26 +70,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn readers_meet_writers_just_when_no_two_sets_are_apart() {
-        for copies in 1..=6_usize {
-            let sets = |size| (0..1_u32 << copies).filter(move |set| set.count_ones() == size);
-            for (read, write) in (1..=copies).flat_map(|r| (1..=copies).map(move |w| (r, w))) {
-                let apart =
+    fn overlap_matches_set_intersection() {
+        for replicas in 1..=6_usize {
+            let sets = |size| (0..1_u32 << replicas).filter(move |set| set.count_ones() == size);
+            for (read, write) in (1..=replicas).flat_map(|r| (1..=replicas).map(move |w| (r, w))) {
+                let disjoint =
                     sets(read as u32).any(|one| sets(write as u32).any(|other| one & other == 0));
-                assert_eq!(overlaps(read, write, copies), !apart, "{read} {write} {copies}");
+                assert_eq!(overlaps(read, write, replicas), !disjoint, "{read} {write} {replicas}");
             }
-            let quorum = Level::Quorum.needs(copies, copies);
-            assert!(quorum <= copies && overlaps(quorum, quorum, copies));
-            assert!(!overlaps(quorum - 1, quorum - 1, copies), "it is the smallest");
+            let quorum = ConsistencyLevel::Quorum.required_responses(replicas, replicas);
+            assert!(quorum <= replicas && overlaps(quorum, quorum, replicas));
+            assert!(!overlaps(quorum - 1, quorum - 1, replicas), "it is the smallest");
         }
     }
 
     #[test]
-    fn words_lead_to_levels_and_back() {
-        for (word, level) in Level::WORDS {
-            assert_eq!((level.word(), Level::named(word)), (word, Some(level)));
+    fn keywords_round_trip() {
+        for (keyword, level) in ConsistencyLevel::KEYWORDS {
+            assert_eq!(
+                (level.keyword(), ConsistencyLevel::from_keyword(keyword)),
+                (keyword, Some(level))
+            );
         }
-        assert_eq!(Level::named("quorum"), None);
-        assert_eq!((Level::LocalQuorum.needs(6, 3), Level::All.needs(3, 3)), (2, 3));
+        assert_eq!(ConsistencyLevel::from_keyword("quorum"), None);
+        assert_eq!(
+            (
+                ConsistencyLevel::LocalQuorum.required_responses(6, 3),
+                ConsistencyLevel::All.required_responses(3, 3)
+            ),
+            (2, 3)
+        );
     }
 }

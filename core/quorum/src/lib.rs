@@ -18,16 +18,16 @@
 
 extern crate alloc;
 
-pub mod gather;
 pub mod hint;
 pub mod level;
 pub mod merkle;
 pub mod preference;
+pub mod tracker;
 pub mod version;
 
-pub use gather::{Gather, Standing};
-pub use hint::{Hint, Hints};
-pub use level::Level;
-pub use merkle::Tree;
-pub use preference::{Preference, Site};
-pub use version::{Actor, Context, Dot, Siblings};
+pub use hint::{Hint, HintStore};
+pub use level::ConsistencyLevel;
+pub use merkle::MerkleTree;
+pub use preference::{NodeLocation, PreferenceList};
+pub use tracker::{QuorumStatus, QuorumTracker};
+pub use version::{Actor, Dot, Siblings, VersionVector};

@@ -7,32 +7,32 @@
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
-pub const DEPTH_MAX: u32 = 16;
+pub const MAX_DEPTH: u32 = 16;
 
 /// A tree of hashes. The root is at 1, the children of `i` at `2i` and `2i + 1`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Tree {
+pub struct MerkleTree {
     depth: u32,
     nodes: Vec<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Difference {
+pub struct MerkleDiff {
     /// Indexes of the differing leaves.
     pub leaves: Vec<u32>,
     /// Number of hashes compared.
     pub compared: u32,
 }
 
-impl Tree {
+impl MerkleTree {
     /// An empty tree with 2^`depth` leaves; `depth` is capped at `MAX_DEPTH`.
     #[must_use]
     pub fn new(depth: u32) -> Self {
-        let depth = depth.min(DEPTH_MAX);
+        let depth = depth.min(MAX_DEPTH);
         let leaves = 1 << depth;
         let mut tree = Self { depth, nodes: alloc::vec![0; 2 * leaves] };
         for at in (1..leaves).rev() {
-            tree.sum(at);
+            tree.rehash(at);
         }
         tree
     }
@@ -46,12 +46,12 @@ impl Tree {
 
     /// Adds an entry; `digest` is the hash of its contents.
     pub fn add(&mut self, position: u64, digest: u64) {
-        self.change(position, |leaf| leaf.wrapping_add(weigh(position, digest)));
+        self.update(position, |leaf| leaf.wrapping_add(entry_hash(position, digest)));
     }
 
     /// The entry must have been added with the same digest.
     pub fn remove(&mut self, position: u64, digest: u64) {
-        self.change(position, |leaf| leaf.wrapping_sub(weigh(position, digest)));
+        self.update(position, |leaf| leaf.wrapping_sub(entry_hash(position, digest)));
     }
 
     #[must_use]
@@ -67,13 +67,13 @@ impl Tree {
 
     /// Returns `None` if the depths differ.
     #[must_use]
-    pub fn difference(&self, other: &Self) -> Option<Difference> {
+    pub fn difference(&self, other: &Self) -> Option<MerkleDiff> {
         if self.depth != other.depth {
             return None;
         }
         let (mut leaves, mut compared, first) = (Vec::new(), 0, 1 << self.depth);
-        let mut open = alloc::vec![1_usize];
-        while let Some(at) = open.pop() {
+        let mut stack = alloc::vec![1_usize];
+        while let Some(at) = stack.pop() {
             compared += 1;
             if self.nodes[at] == other.nodes[at] {
                 continue;
@@ -81,28 +81,28 @@ impl Tree {
             if at >= first {
                 leaves.push((at - first) as u32);
             } else {
-                open.extend([2 * at + 1, 2 * at]);
+                stack.extend([2 * at + 1, 2 * at]);
             }
         }
-        Some(Difference { leaves, compared })
+        Some(MerkleDiff { leaves, compared })
     }
 
-    fn change(&mut self, position: u64, change: impl FnOnce(u64) -> u64) {
+    fn update(&mut self, position: u64, update: impl FnOnce(u64) -> u64) {
         let mut at = (1 << self.depth) + self.leaf(position) as usize;
-        self.nodes[at] = change(self.nodes[at]);
+        self.nodes[at] = update(self.nodes[at]);
         while at > 1 {
             at /= 2;
-            self.sum(at);
+            self.rehash(at);
         }
     }
 
-    fn sum(&mut self, at: usize) {
+    fn rehash(&mut self, at: usize) {
         let (left, right) = (self.nodes[2 * at], self.nodes[2 * at + 1]);
         self.nodes[at] = mix(mix(left).wrapping_add(right.rotate_left(32)));
     }
 }
 
-fn weigh(position: u64, digest: u64) -> u64 {
+fn entry_hash(position: u64, digest: u64) -> u64 {
     mix(mix(position) ^ digest)
 }
 
@@ -113,17 +113,17 @@ mod tests {
     use shardlab_base::Rng;
 
     #[test]
-    fn trees_differ_where_the_sets_do_and_at_the_cost_that_is_said() {
+    fn diff_is_exact_and_within_cost_bound() {
         let mut found = 0;
         for seed in 0..400 {
             let mut rng = Rng::derive(seed, 5);
             let depth = rng.below(11) as u32;
-            let (mut left, mut right) = (Tree::new(depth), Tree::new(depth));
+            let (mut left, mut right) = (MerkleTree::new(depth), MerkleTree::new(depth));
             let mut sets: [BTreeMap<u64, u64>; 2] = Default::default();
             for _ in 0..rng.below(300) {
-                let (position, digest) = (rng.bits(), rng.bits());
+                let (position, digest) = (rng.next_u64(), rng.next_u64());
                 for (set, tree) in sets.iter_mut().zip([&mut left, &mut right]) {
-                    if rng.chance(990_000) {
+                    if rng.bernoulli(990_000) {
                         set.insert(position, digest);
                         tree.add(position, digest);
                     }
@@ -131,9 +131,9 @@ mod tests {
             }
             for (set, tree) in sets.iter_mut().zip([&mut left, &mut right]) {
                 let changed: Vec<u64> =
-                    set.keys().copied().filter(|_| rng.chance(10_000)).collect();
+                    set.keys().copied().filter(|_| rng.bernoulli(10_000)).collect();
                 for position in changed {
-                    let digest = rng.bits();
+                    let digest = rng.next_u64();
                     let old = set.insert(position, digest).expect("it is there");
                     tree.remove(position, old);
                     tree.add(position, digest);
@@ -153,8 +153,8 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_is_that_of_its_entries_whatever_came_and_went() {
-        let (mut one, mut other) = (Tree::new(6), Tree::new(6));
+    fn tree_is_independent_of_update_order() {
+        let (mut one, mut other) = (MerkleTree::new(6), MerkleTree::new(6));
         for entry in 0..50 {
             one.add(mix(entry), entry);
             other.add(mix(49 - entry), 49 - entry);
@@ -163,7 +163,7 @@ mod tests {
         assert_ne!(one, other);
         other.remove(7, 7);
         assert_eq!(one, other);
-        assert_eq!(one.difference(&Tree::new(5)), None);
-        assert_eq!(Tree::new(99).leaf(u64::MAX), (1 << DEPTH_MAX) - 1);
+        assert_eq!(one.difference(&MerkleTree::new(5)), None);
+        assert_eq!(MerkleTree::new(99).leaf(u64::MAX), (1 << MAX_DEPTH) - 1);
     }
 }

@@ -29,18 +29,18 @@ pub struct Dot {
 
 /// A causal context: covers each actor's dots up to a counter.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Context(Vec<Dot>);
+pub struct VersionVector(Vec<Dot>);
 
-impl Context {
+impl VersionVector {
     /// The actor's highest known counter, or 0.
     #[must_use]
-    pub fn of(&self, actor: Actor) -> u64 {
+    pub fn counter(&self, actor: Actor) -> u64 {
         self.find(actor).map_or(0, |at| self.0[at].count)
     }
 
     #[must_use]
     pub fn covers(&self, dot: Dot) -> bool {
-        dot.count <= self.of(dot.actor)
+        dot.count <= self.counter(dot.actor)
     }
 
     /// Whether every dot covered by `other` is covered by `self`.
@@ -50,7 +50,7 @@ impl Context {
     }
 
     /// Advances the actor's counter to cover `dot`.
-    pub fn learn(&mut self, dot: Dot) {
+    pub fn observe(&mut self, dot: Dot) {
         match self.find(dot.actor) {
             Ok(at) => self.0[at].count = self.0[at].count.max(dot.count),
             Err(at) => self.0.insert(at, dot),
@@ -60,7 +60,7 @@ impl Context {
     /// Pointwise maximum.
     pub fn join(&mut self, other: &Self) {
         for dot in &other.0 {
-            self.learn(*dot);
+            self.observe(*dot);
         }
     }
 
@@ -78,21 +78,21 @@ impl Context {
 /// One replica's state for a key: concurrent values and their causal context.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Siblings<V> {
-    context: Context,
+    context: VersionVector,
     /// Sorted by dot.
     values: Vec<(Dot, V)>,
 }
 
 impl<V> Default for Siblings<V> {
     fn default() -> Self {
-        Self { context: Context::default(), values: Vec::new() }
+        Self { context: VersionVector::default(), values: Vec::new() }
     }
 }
 
 impl<V: Clone> Siblings<V> {
     /// The context that a reader passes back with its next write.
     #[must_use]
-    pub fn context(&self) -> &Context {
+    pub fn context(&self) -> &VersionVector {
         &self.context
     }
 
@@ -108,23 +108,23 @@ impl<V: Clone> Siblings<V> {
     }
 
     /// Applies a write with the actor's next locally known counter. Returns `None` on overflow.
-    pub fn write(&mut self, seen: &Context, actor: Actor, value: V) -> Option<Dot> {
-        let known = self.context.of(actor).max(seen.of(actor));
+    pub fn write(&mut self, seen: &VersionVector, actor: Actor, value: V) -> Option<Dot> {
+        let known = self.context.counter(actor).max(seen.counter(actor));
         let dot = Dot { actor, count: known.checked_add(1)? };
-        self.take(seen, dot, value);
+        self.apply(seen, dot, value);
         Some(dot)
     }
 
     /// Applies a write with causal context `seen`. Returns false, changing nothing, if `dot` is
     /// already covered.
-    pub fn take(&mut self, seen: &Context, dot: Dot, value: V) -> bool {
+    pub fn apply(&mut self, seen: &VersionVector, dot: Dot, value: V) -> bool {
         if self.context.covers(dot) {
             return false;
         }
         let mut write = Self::default();
         write.context.join(seen);
-        write.context.learn(Dot { count: dot.count - 1, ..dot });
-        write.context.learn(dot);
+        write.context.observe(Dot { count: dot.count - 1, ..dot });
+        write.context.observe(dot);
         write.put(dot, value);
         self.merge(&write)
     }
@@ -134,7 +134,7 @@ impl<V: Clone> Siblings<V> {
         // Equal contexts do not imply equal values: a delete supersedes its coordinator's values
         // and may be retried at another coordinator.
         let before = self.values.len();
-        self.values.retain(|(dot, _)| other.holds(*dot) || !other.context.covers(*dot));
+        self.values.retain(|(dot, _)| other.contains(*dot) || !other.context.covers(*dot));
         let mut is_new = self.values.len() < before || !self.context.includes(&other.context);
         for (dot, value) in &other.values {
             if !self.context.covers(*dot) {
@@ -152,14 +152,14 @@ impl<V: Clone> Siblings<V> {
     /// Call this after every write and merge, and write with an empty context. Otherwise a
     /// lower-ranked value could causally supersede a higher one, and replicas with equal contexts
     /// would diverge.
-    pub fn settle<K: Ord>(&mut self, rank: impl Fn(&V) -> K) {
+    pub fn resolve_lww<K: Ord>(&mut self, rank: impl Fn(&V) -> K) {
         let ranked = self.values.iter().map(|(dot, value)| (rank(value), *dot));
         let Some((_, last)) = ranked.max() else { return };
         self.values.retain(|(dot, _)| *dot == last);
     }
 
     #[must_use]
-    pub fn holds(&self, dot: Dot) -> bool {
+    pub fn contains(&self, dot: Dot) -> bool {
         self.values.binary_search_by(|(known, _)| known.cmp(&dot)).is_ok()
     }
 
@@ -191,12 +191,12 @@ mod tests {
     type Histories = BTreeMap<u32, BTreeSet<u32>>;
 
     /// The writes that are in no other write's causal history.
-    fn unseen(writes: &BTreeSet<u32>, histories: &Histories) -> BTreeSet<u32> {
+    fn maximal_writes(writes: &BTreeSet<u32>, histories: &Histories) -> BTreeSet<u32> {
         let seen = |write: &u32| writes.iter().any(|other| histories[other].contains(write));
         writes.iter().copied().filter(|write| !seen(write)).collect()
     }
 
-    fn past(writes: &BTreeSet<u32>, histories: &Histories) -> BTreeSet<u32> {
+    fn causal_past(writes: &BTreeSet<u32>, histories: &Histories) -> BTreeSet<u32> {
         let mut all = writes.clone();
         for write in writes {
             all.extend(&histories[write]);
@@ -205,137 +205,141 @@ mod tests {
     }
 
     #[test]
-    fn copies_hold_what_explicit_causal_histories_say() {
-        let (mut most, mut superseded) = (0, 0);
+    fn matches_causal_history_model() {
+        let (mut max_siblings, mut superseded) = (0, 0);
         // Actors are clients, so each has seen its own writes.
         for seed in 0..2_000 {
             let mut rng = Rng::derive(seed, 1);
             let mut histories = Histories::new();
-            let mut copies: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
+            let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
             let mut model: Vec<BTreeSet<u32>> = alloc::vec![BTreeSet::new(); 3];
-            let mut clients = alloc::vec![(Context::default(), BTreeSet::new()); 3];
+            let mut clients = alloc::vec![(VersionVector::default(), BTreeSet::new()); 3];
             for write in 0..40 {
-                let (at, who) = (rng.below(3) as usize, rng.below(3) as usize);
+                let (at, client) = (rng.below(3) as usize, rng.below(3) as usize);
                 match rng.below(3) {
                     0 => {
-                        let (seen, known) = &clients[who];
-                        let dot = Dot { actor: Actor(who as u64), count: u64::from(write) + 1 };
-                        assert!(copies[at].take(seen, dot, write));
+                        let (seen, known) = &clients[client];
+                        let dot = Dot { actor: Actor(client as u64), count: u64::from(write) + 1 };
+                        assert!(replicas[at].apply(seen, dot, write));
                         histories.insert(write, known.clone());
-                        clients[who].0.learn(dot);
-                        clients[who].1.insert(write);
+                        clients[client].0.observe(dot);
+                        clients[client].1.insert(write);
                         model[at].insert(write);
-                        let left = unseen(&model[at], &histories);
+                        let left = maximal_writes(&model[at], &histories);
                         superseded += model[at].len() - left.len();
                         model[at] = left;
                     }
                     1 => {
-                        let other = copies[(at + 1) % 3].clone();
-                        copies[at].merge(&other);
+                        let other = replicas[(at + 1) % 3].clone();
+                        replicas[at].merge(&other);
                         let both: BTreeSet<u32> =
                             model[at].union(&model[(at + 1) % 3]).copied().collect();
-                        model[at] = unseen(&both, &histories);
+                        model[at] = maximal_writes(&both, &histories);
                     }
                     _ => {
                         // A read extends the client's context.
-                        clients[who].0.join(copies[at].context());
-                        clients[who].1.extend(past(&model[at], &histories));
+                        clients[client].0.join(replicas[at].context());
+                        clients[client].1.extend(causal_past(&model[at], &histories));
                     }
                 }
-                assert!(model[at].iter().copied().eq(copies[at].sorted()), "seed {seed}");
-                most = most.max(copies[at].values().len());
+                assert!(model[at].iter().copied().eq(replicas[at].sorted()), "seed {seed}");
+                max_siblings = max_siblings.max(replicas[at].values().len());
             }
         }
-        assert!(most > 2 && superseded > 1_000, "{most} siblings, {superseded} superseded");
+        assert!(
+            max_siblings > 2 && superseded > 1_000,
+            "{max_siblings} siblings, {superseded} superseded"
+        );
     }
 
     #[test]
-    fn merging_is_the_same_in_any_order_and_however_often() {
+    fn merge_is_commutative_and_idempotent() {
         for seed in 0..500 {
             let mut rng = Rng::derive(seed, 2);
-            let mut copies: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
+            let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
             for write in 0..12 {
                 let (at, from) = (rng.below(3) as usize, rng.below(3) as usize);
-                let seen = if rng.chance(500_000) {
-                    copies[from].context().clone()
+                let seen = if rng.bernoulli(500_000) {
+                    replicas[from].context().clone()
                 } else {
-                    Context::default()
+                    VersionVector::default()
                 };
-                copies[at].write(&seen, Actor(at as u64), write);
+                replicas[at].write(&seen, Actor(at as u64), write);
             }
             let merged = |order: [usize; 4]| {
                 let mut all = Siblings::default();
                 for at in order {
-                    all.merge(&copies[at]);
+                    all.merge(&replicas[at]);
                 }
                 all
             };
             let first = merged([0, 1, 2, 0]);
             assert_eq!(first, merged([2, 1, 0, 0]), "seed {seed}");
             assert_eq!(first, merged([1, 1, 2, 0]), "seed {seed}");
-            assert!(!first.clone().merge(&copies[0]), "seed {seed}");
+            assert!(!first.clone().merge(&replicas[0]), "seed {seed}");
         }
     }
 
     #[test]
-    fn a_write_that_is_taken_at_every_copy_is_one_write_and_comes_back_nowhere() {
-        let (nothing, dot) = (Context::default(), Dot { actor: Actor(1), count: 1 });
-        let mut copies: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
-        for copy in &mut copies {
-            assert!(copy.take(&nothing, dot, 1) && !copy.take(&nothing, dot, 1));
+    fn retried_write_is_not_duplicated_or_resurrected() {
+        let (empty, dot) = (VersionVector::default(), Dot { actor: Actor(1), count: 1 });
+        let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
+        for replica in &mut replicas {
+            assert!(replica.apply(&empty, dot, 1) && !replica.apply(&empty, dot, 1));
         }
-        let other = copies[1].clone();
-        assert!(!copies[0].merge(&other));
-        assert_eq!(copies[0].sorted(), [1]);
+        let other = replicas[1].clone();
+        assert!(!replicas[0].merge(&other));
+        assert_eq!(replicas[0].sorted(), [1]);
         // The write is superseded, then retried.
-        let seen = copies[0].context().clone();
-        assert!(copies[0].take(&seen, Dot { actor: Actor(2), count: 1 }, 2));
-        assert!(!copies[0].take(&nothing, dot, 1));
+        let seen = replicas[0].context().clone();
+        assert!(replicas[0].apply(&seen, Dot { actor: Actor(2), count: 1 }, 2));
+        assert!(!replicas[0].apply(&empty, dot, 1));
         // At another replica, the actor's next write arrives first.
         let mut late = Siblings::default();
-        assert!(late.take(&nothing, Dot { actor: Actor(1), count: 2 }, 3));
-        assert!(!late.take(&nothing, dot, 1));
-        assert!(copies[0].merge(&late));
-        assert_eq!(copies[0].sorted(), [2, 3]);
+        assert!(late.apply(&empty, Dot { actor: Actor(1), count: 2 }, 3));
+        assert!(!late.apply(&empty, dot, 1));
+        assert!(replicas[0].merge(&late));
+        assert_eq!(replicas[0].sorted(), [2, 3]);
     }
 
     #[test]
-    fn copies_that_know_the_same_and_hold_different_values_come_together() {
-        let (nothing, delete) = (Context::default(), Dot { actor: Actor(2), count: 1 });
+    fn equal_contexts_with_different_values_converge() {
+        let (empty, delete) = (VersionVector::default(), Dot { actor: Actor(2), count: 1 });
         let mut one = Siblings::default();
-        one.write(&nothing, Actor(1), 1);
+        one.write(&empty, Actor(1), 1);
         let (seen, mut two) = (one.context().clone(), one.clone());
         // The delete is tried at two coordinators; only one has seen the value.
-        assert!(one.take(&seen, delete, 0) && two.take(&nothing, delete, 0));
+        assert!(one.apply(&seen, delete, 0) && two.apply(&empty, delete, 0));
         assert_eq!(one.context(), two.context());
         assert!(!one.clone().merge(&two) && two.merge(&one));
         assert_eq!((one.sorted(), two.sorted()), (alloc::vec![0], alloc::vec![0]));
     }
 
     #[test]
-    fn a_hundred_reads_and_writes_of_two_clients_leave_no_more_siblings_than_clients() {
-        let (mut copy, mut seen) = (Siblings::default(), [Context::default(), Context::default()]);
+    fn siblings_are_bounded_by_client_count() {
+        let (mut replica, mut seen) =
+            (Siblings::default(), [VersionVector::default(), VersionVector::default()]);
         for round in 0..100_u32 {
-            let who = round as usize % 2;
-            copy.write(&seen[who], Actor(who as u64), round);
-            assert!(copy.values().len() <= 2);
+            let client = round as usize % 2;
+            replica.write(&seen[client], Actor(client as u64), round);
+            assert!(replica.values().len() <= 2);
             // Each reads before its partner has written again.
-            seen[who] = copy.context().clone();
+            seen[client] = replica.context().clone();
         }
     }
 
     #[test]
-    fn last_write_wins_keeps_the_greatest_and_nothing_at_the_end_of_numbers() {
-        let mut copy = Siblings::default();
+    fn lww_keeps_maximum_and_counter_overflow_is_rejected() {
+        let mut replica = Siblings::default();
         for value in [3, 9, 4] {
-            copy.write(&Context::default(), Actor(value), value);
+            replica.write(&VersionVector::default(), Actor(value), value);
         }
-        copy.settle(|value| *value);
-        assert_eq!(copy.sorted(), [9]);
-        let mut end = Context::default();
-        end.learn(Dot { actor: Actor(1), count: u64::MAX });
-        assert_eq!(copy.write(&end, Actor(1), 5), None);
-        assert_eq!(copy.sorted(), [9]);
+        replica.resolve_lww(|value| *value);
+        assert_eq!(replica.sorted(), [9]);
+        let mut end = VersionVector::default();
+        end.observe(Dot { actor: Actor(1), count: u64::MAX });
+        assert_eq!(replica.write(&end, Actor(1), 5), None);
+        assert_eq!(replica.sorted(), [9]);
     }
 
     /// A write and its rank.
@@ -346,50 +350,51 @@ mod tests {
     }
 
     #[test]
-    fn under_last_write_wins_copies_that_know_the_same_hold_the_greatest() {
+    fn lww_converges_to_maximum() {
         for seed in 0..1_000 {
             let mut rng = Rng::derive(seed, 9);
-            let mut copies: Vec<Siblings<Ranked>> = alloc::vec![Siblings::default(); 3];
+            let mut replicas: Vec<Siblings<Ranked>> = alloc::vec![Siblings::default(); 3];
             let mut known: Vec<BTreeMap<Dot, u64>> = alloc::vec![BTreeMap::new(); 3];
             let mut last = [0; 3];
             for write in 0..30 {
                 let (at, from) = (rng.below(3) as usize, rng.below(3) as usize);
-                if rng.chance(500_000) {
+                if rng.bernoulli(500_000) {
                     // Skewed timestamps with frequent ties, monotonic per actor.
                     last[at] += rng.below(3);
                     let value = (last[at], write);
-                    let dot = copies[at].write(&Context::default(), Actor(at as u64), value);
+                    let dot =
+                        replicas[at].write(&VersionVector::default(), Actor(at as u64), value);
                     known[at].insert(dot.expect("numbers are left"), value.0);
                 } else {
-                    let (other, more) = (copies[from].clone(), known[from].clone());
-                    copies[at].merge(&other);
+                    let (other, more) = (replicas[from].clone(), known[from].clone());
+                    replicas[at].merge(&other);
                     known[at].extend(more);
                 }
-                copies[at].settle(rank);
+                replicas[at].resolve_lww(rank);
                 let last = known[at].iter().map(|(dot, rank)| (*rank, *dot)).max();
-                let held = copies[at].values().iter().map(|(dot, value)| (value.0, *dot));
+                let held = replicas[at].values().iter().map(|(dot, value)| (value.0, *dot));
                 assert!(held.eq(last), "seed {seed}");
             }
         }
     }
 
     #[test]
-    fn last_write_wins_beside_what_writers_saw_leaves_copies_apart() {
-        let (first, beside, nothing) = (Actor(1), Actor(2), Context::default());
+    fn lww_with_causal_contexts_diverges() {
+        let (first, second, empty) = (Actor(1), Actor(2), VersionVector::default());
         let mut origin = Siblings::default();
-        origin.write(&nothing, first, (9, 1));
+        origin.write(&empty, first, (9, 1));
         let mut concurrent = Siblings::default();
-        concurrent.write(&nothing, beside, (7, 2));
+        concurrent.write(&empty, second, (7, 2));
         let mut one = origin.clone();
         one.merge(&concurrent);
-        one.settle(rank);
+        one.resolve_lww(rank);
         // A causally later write has a lower timestamp.
         let seen = origin.context().clone();
         origin.write(&seen, first, (5, 3));
         let mut two = origin.clone();
-        for (copy, other) in [(&mut one, &origin), (&mut two, &concurrent)] {
-            copy.merge(other);
-            copy.settle(rank);
+        for (replica, other) in [(&mut one, &origin), (&mut two, &concurrent)] {
+            replica.merge(other);
+            replica.resolve_lww(rank);
         }
         assert_eq!(one.context(), two.context());
         assert_eq!((one.sorted(), two.sorted()), (alloc::vec![(5, 3)], alloc::vec![(7, 2)]));

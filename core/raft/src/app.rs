@@ -6,25 +6,25 @@
 //!
 //! Invariant: the state depends only on the log and the options, and each command is applied once.
 
-use super::entry::{Payload, What};
+use super::entry::{EntryData, Payload};
 use super::entry_id::{EntryId, Index};
-use super::node::{Node, NodeTurn};
+use super::node::{Node, NodeContext};
 
 /// A deterministic state machine driven by committed commands.
 pub trait App: Payload {
     type Output: Clone + core::fmt::Debug;
     /// Must be identical on all replicas of a group.
-    type Rules: Clone + core::fmt::Debug + Default;
+    type Options: Clone + core::fmt::Debug + Default;
 
-    fn fresh() -> Self::State;
+    fn initial_state() -> Self::State;
     fn apply(
         state: &mut Self::State,
-        at: Index,
+        index: Index,
         command: &Self::Command,
-        rules: &Self::Rules,
+        options: &Self::Options,
     ) -> Self::Output;
     /// The part of `state` to include in a snapshot.
-    fn kept(state: &Self::State, _: &Self::Rules) -> Self::State {
+    fn snapshot_state(state: &Self::State, _: &Self::Options) -> Self::State {
         state.clone()
     }
 }
@@ -34,7 +34,7 @@ pub trait App: Payload {
 pub struct Replica<A: App> {
     node: Node<A>,
     state: A::State,
-    rules: A::Rules,
+    options: A::Options,
     applied: Index,
     /// Index of the latest snapshot.
     compacted: Index,
@@ -42,8 +42,8 @@ pub struct Replica<A: App> {
 
 impl<A: App> Replica<A> {
     #[must_use]
-    pub fn new(node: Node<A>, state: A::State, rules: A::Rules) -> Self {
-        Self { node, state, rules, applied: Index(0), compacted: Index(0) }
+    pub fn new(node: Node<A>, state: A::State, options: A::Options) -> Self {
+        Self { node, state, options, applied: Index(0), compacted: Index(0) }
     }
 
     #[must_use]
@@ -75,8 +75,8 @@ impl<A: App> Replica<A> {
     pub fn restore(&mut self) -> bool {
         let Some(snapshot) = self.node.next_installed() else { return false };
         self.state.clone_from(&snapshot.state);
-        self.applied = snapshot.mark.index;
-        self.compacted = snapshot.mark.index;
+        self.applied = snapshot.last_included.index;
+        self.compacted = snapshot.last_included.index;
         true
     }
 
@@ -84,31 +84,33 @@ impl<A: App> Replica<A> {
     pub fn apply(&mut self) -> Option<(EntryId, Option<A::Output>)> {
         let (index, entry) = self.node.next_committed()?;
         self.applied = index;
-        let output = match &entry.what {
-            What::Command(command) => Some(A::apply(&mut self.state, index, command, &self.rules)),
-            What::Nothing | What::Members(_) => None,
+        let output = match &entry.data {
+            EntryData::Command(command) => {
+                Some(A::apply(&mut self.state, index, command, &self.options))
+            }
+            EntryData::Noop | EntryData::Members(_) => None,
         };
         Some((EntryId::new(index, entry.term), output))
     }
 
     /// Compacts a log larger than `max_log_bytes`, unless a follower is catching up from it.
     /// Unapplied entries always stay.
-    pub fn compact_beyond(&mut self, log_bytes: u64, turn: &mut NodeTurn<'_, A>) {
+    pub fn maybe_compact(&mut self, max_log_bytes: u64, ctx: &mut NodeContext<'_, A>) {
         // The entries retained for slow followers must not trigger the next snapshot immediately.
-        let since = self.applied.0.saturating_sub(self.compacted.0);
-        if self.node.log().bytes() > log_bytes
-            && since > self.node.config().kept
-            && !self.node.is_log_needed(turn.now)
+        let applied_since_snapshot = self.applied.0.saturating_sub(self.compacted.0);
+        if self.node.log().bytes() > max_log_bytes
+            && applied_since_snapshot > self.node.config().retained_entries
+            && !self.node.is_log_needed(ctx.now)
         {
-            self.compact(turn);
+            self.compact(ctx);
         }
     }
 
     /// Compacts the log: replaces the applied entries with a snapshot of the state.
     #[inline(never)]
-    pub fn compact(&mut self, turn: &mut NodeTurn<'_, A>) {
+    pub fn compact(&mut self, ctx: &mut NodeContext<'_, A>) {
         self.compacted = self.applied;
-        let state = A::kept(&self.state, &self.rules);
-        self.node.compact(self.applied, state, turn);
+        let state = A::snapshot_state(&self.state, &self.options);
+        self.node.compact(self.applied, state, ctx);
     }
 }

@@ -18,7 +18,7 @@ use shardlab_base::{NodeId, Rng};
 
 /// The paper's `currentTerm` and `votedFor`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Hard {
+pub struct HardState {
     pub term: Term,
     pub vote: Option<NodeId>,
 }
@@ -28,16 +28,16 @@ pub struct Hard {
 pub struct Durable<P: Payload> {
     /// `None` on an unformatted disk.
     pub replica: Option<ReplicaId>,
-    pub hard: Hard,
+    pub hard_state: HardState,
     pub snapshot: Option<Rc<Snapshot<P>>>,
     pub log: Log<P>,
-    pub damage: Damage,
+    pub corruption: Corruption,
 }
 
 /// Records that fail their checksum.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Damage {
-    pub hard: bool,
+pub struct Corruption {
+    pub hard_state: bool,
     pub snapshot: bool,
     /// Sorted.
     pub entries: Vec<Index>,
@@ -47,10 +47,10 @@ impl<P: Payload> Default for Durable<P> {
     fn default() -> Self {
         Self {
             replica: Some(ReplicaId::FIRST),
-            hard: Hard::default(),
+            hard_state: HardState::default(),
             snapshot: None,
             log: Log::default(),
-            damage: Damage::default(),
+            corruption: Corruption::default(),
         }
     }
 }
@@ -60,9 +60,9 @@ impl<P: Payload> Default for Durable<P> {
 pub struct Recovered<P: Payload> {
     pub durable: Durable<P>,
     /// Acknowledged data may be missing.
-    pub lost: bool,
+    pub data_lost: bool,
     /// The recovered state differs from what is on disk.
-    pub changed: bool,
+    pub needs_rewrite: bool,
 }
 
 impl<P: Payload> Durable<P> {
@@ -76,74 +76,78 @@ impl<P: Payload> Durable<P> {
     #[must_use]
     pub fn recover(&self) -> Recovered<P> {
         let mut disk = self.clone();
-        let Damage { hard, snapshot, entries } = core::mem::take(&mut disk.damage);
-        let mut lost = disk.replica.is_none();
-        let mut changed = hard || snapshot || !entries.is_empty();
-        if hard {
-            disk.hard = Hard::default();
-            lost = true;
+        let Corruption { hard_state, snapshot, entries } = core::mem::take(&mut disk.corruption);
+        let mut data_lost = disk.replica.is_none();
+        let mut needs_rewrite = hard_state || snapshot || !entries.is_empty();
+        if hard_state {
+            disk.hard_state = HardState::default();
+            data_lost = true;
         }
         if snapshot {
             disk.snapshot = None;
             if disk.log.base().index > Index(0) {
                 // The compacted prefix is gone, so the remaining entries are unusable.
-                disk.log.restart(EntryId::default());
-                lost = true;
+                disk.log.reset(EntryId::default());
+                data_lost = true;
             }
         }
-        let covered = disk.snapshot.as_ref().map_or(EntryId::default(), |kept| kept.mark);
-        if entries.first().is_some_and(|at| *at <= covered.index) && disk.log.holds(covered) {
+        let covered =
+            disk.snapshot.as_ref().map_or(EntryId::default(), |snapshot| snapshot.last_included);
+        if entries.first().is_some_and(|at| *at <= covered.index) && disk.log.contains(covered) {
             disk.log.compact(covered.index);
         }
         if let Some(at) = entries.into_iter().find(|at| disk.log.get(*at).is_some()) {
-            lost |= at > covered.index;
-            disk.log.truncate(at.before());
+            data_lost |= at > covered.index;
+            disk.log.truncate(at.prev());
         }
-        if !disk.log.holds(covered) {
+        if !disk.log.contains(covered) {
             // The remaining log does not reach the snapshot.
-            disk.log.restart(covered);
-            changed = true;
+            disk.log.reset(covered);
+            needs_rewrite = true;
         }
         // A vote in this term may have been lost in the crash, but then it was never sent.
         let last = disk.log.last().term;
-        if last > disk.hard.term {
-            disk.hard = Hard { term: last, vote: None };
-            changed = true;
+        if last > disk.hard_state.term {
+            disk.hard_state = HardState { term: last, vote: None };
+            needs_rewrite = true;
         }
-        Recovered { durable: disk, lost, changed }
+        Recovered { durable: disk, data_lost, needs_rewrite }
     }
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let snapshot = self.snapshot.as_ref().map_or(0, |kept| kept.bytes());
+        let snapshot = self.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes());
         8 + snapshot + self.log.bytes()
     }
 
     /// Whether the log or the snapshot includes the entry, ignoring corruption.
     #[must_use]
-    pub fn keeps(&self, mark: EntryId) -> bool {
-        self.log.holds(mark)
-            || self.snapshot.as_ref().is_some_and(|kept| mark.index <= kept.mark.index)
+    pub fn covers(&self, entry_id: EntryId) -> bool {
+        self.log.contains(entry_id)
+            || self
+                .snapshot
+                .as_ref()
+                .is_some_and(|snapshot| entry_id.index <= snapshot.last_included.index)
     }
 
     /// Corrupts a uniformly chosen record. Returns false if there is none.
-    pub fn damage(&mut self, rng: &mut Rng) -> bool {
+    pub fn corrupt(&mut self, rng: &mut Rng) -> bool {
         let entries = self.log.len() as u64;
         let snapshots = u64::from(self.snapshot.is_some());
-        let hard = u64::from(self.hard.term > Term(0));
-        let records = entries + snapshots + hard;
+        let hard_state = u64::from(self.hard_state.term > Term(0));
+        let records = entries + snapshots + hard_state;
         if records == 0 {
             return false;
         }
         match rng.below(records) {
             at if at < entries => {
-                let place = Index(self.log.base().index.0 + 1 + at);
-                if let Err(at) = self.damage.entries.binary_search(&place) {
-                    self.damage.entries.insert(at, place);
+                let index = Index(self.log.base().index.0 + 1 + at);
+                if let Err(at) = self.corruption.entries.binary_search(&index) {
+                    self.corruption.entries.insert(at, index);
                 }
             }
-            at if at < entries + snapshots => self.damage.snapshot = true,
-            _ => self.damage.hard = true,
+            at if at < entries + snapshots => self.corruption.snapshot = true,
+            _ => self.corruption.hard_state = true,
         }
         true
     }
@@ -151,82 +155,82 @@ impl<P: Payload> Durable<P> {
 
 #[derive(Clone, Debug)]
 pub enum Write<P: Payload> {
-    Hard(Hard),
+    HardState(HardState),
     /// Replaces the entries after `prev`.
     Append {
-        hard: Option<Hard>,
+        hard_state: Option<HardState>,
         /// Checked on apply, so that a lost earlier write cannot splice two different logs.
         prev: EntryId,
         entries: Rc<[Entry<P>]>,
     },
     /// Installs a snapshot from the leader.
-    Install(Option<Hard>, Rc<Snapshot<P>>),
+    Install(Option<HardState>, Rc<Snapshot<P>>),
     /// Stores a local snapshot and discards entries up to the index.
     Compact(Rc<Snapshot<P>>, Index),
     /// Replaces everything with the recovered state.
     Reset(Rc<Durable<P>>),
-    Rename(ReplicaId),
-    All(Vec<Self>),
+    SetReplicaId(ReplicaId),
+    Batch(Vec<Self>),
 }
 
 impl<P: Payload> Write<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
-            Self::Hard(_) | Self::Rename(_) => 8,
+            Self::HardState(_) | Self::SetReplicaId(_) => 8,
             Self::Append { entries, .. } => 8 + entries.iter().map(Entry::bytes).sum::<u64>(),
             Self::Install(_, snapshot) | Self::Compact(snapshot, _) => 8 + snapshot.bytes(),
             // The snapshot is not rewritten.
             Self::Reset(disk) => 8 + disk.log.bytes(),
-            Self::All(writes) => writes.iter().map(Self::bytes).sum(),
+            Self::Batch(writes) => writes.iter().map(Self::bytes).sum(),
         }
     }
 
     /// First log index whose contents this write may change. Compaction changes none.
     #[must_use]
-    pub fn changes_log_from(&self) -> Option<Index> {
+    pub fn first_modified_index(&self) -> Option<Index> {
         match self {
             Self::Append { prev, .. } => Some(prev.index.next()),
             Self::Install(..) | Self::Reset(_) => Some(Index(0)),
-            Self::Hard(_) | Self::Rename(_) | Self::Compact(..) => None,
-            Self::All(writes) => writes.iter().filter_map(Self::changes_log_from).min(),
+            Self::HardState(_) | Self::SetReplicaId(_) | Self::Compact(..) => None,
+            Self::Batch(writes) => writes.iter().filter_map(Self::first_modified_index).min(),
         }
     }
 
-    pub fn settle(self, durable: &mut Durable<P>) {
+    pub fn apply(self, durable: &mut Durable<P>) {
         match self {
-            Self::Hard(hard) => durable.set_hard(Some(hard)),
-            Self::Append { hard, prev, entries } => {
-                durable.set_hard(hard);
+            Self::HardState(hard_state) => durable.set_hard_state(Some(hard_state)),
+            Self::Append { hard_state, prev, entries } => {
+                durable.set_hard_state(hard_state);
                 // A crash may keep this write and lose its predecessor. Neither was acknowledged
                 // then.
-                if durable.log.holds(prev) {
+                if durable.log.contains(prev) {
                     durable.log.truncate(prev.index);
                     durable.log.append(&entries);
-                    durable.damage.entries.retain(|at| *at <= prev.index);
+                    durable.corruption.entries.retain(|at| *at <= prev.index);
                 }
             }
-            Self::Install(hard, snapshot) => {
-                durable.set_hard(hard);
-                if durable.log.holds(snapshot.mark) {
-                    durable.compact(snapshot.mark.index);
+            Self::Install(hard_state, snapshot) => {
+                durable.set_hard_state(hard_state);
+                if durable.log.contains(snapshot.last_included) {
+                    durable.compact(snapshot.last_included.index);
                 } else {
-                    durable.log.restart(snapshot.mark);
-                    durable.damage.entries.clear();
+                    durable.log.reset(snapshot.last_included);
+                    durable.corruption.entries.clear();
                 }
-                durable.damage.snapshot = false;
+                durable.corruption.snapshot = false;
                 durable.snapshot = Some(snapshot);
             }
             Self::Compact(snapshot, upto) => {
                 durable.compact(upto);
-                durable.damage.snapshot = false;
+                durable.corruption.snapshot = false;
                 durable.snapshot = Some(snapshot);
             }
             Self::Reset(disk) => *durable = Rc::unwrap_or_clone(disk),
-            Self::Rename(replica) => durable.replica = Some(replica),
-            Self::All(writes) => {
+            Self::SetReplicaId(replica) => durable.replica = Some(replica),
+            Self::Batch(writes) => {
                 for write in writes {
-                    write.settle(durable);
+                    write.apply(durable);
                 }
             }
         }
@@ -234,41 +238,41 @@ impl<P: Payload> Write<P> {
 
     /// The part that survives a power failure mid-write. Appends and batches keep a prefix; other
     /// writes are atomic.
-    pub fn torn(self, rng: &mut Rng) -> Option<Self> {
+    pub fn tear(self, rng: &mut Rng) -> Option<Self> {
         match self {
-            Self::Append { hard, prev, entries } => {
-                let kept = rng.below(entries.len() as u64) as usize;
-                let entries = entries[..kept].into();
-                (kept > 0).then_some(Self::Append { hard, prev, entries })
+            Self::Append { hard_state, prev, entries } => {
+                let surviving = rng.below(entries.len() as u64) as usize;
+                let entries = entries[..surviving].into();
+                (surviving > 0).then_some(Self::Append { hard_state, prev, entries })
             }
-            Self::All(writes) => {
-                let kept = rng.below(writes.len().max(1) as u64) as usize;
-                let mut left: Vec<Self> = writes;
-                let next = (kept < left.len()).then(|| left.remove(kept));
-                left.truncate(kept);
-                left.extend(next.and_then(|write| write.torn(rng)));
-                (!left.is_empty()).then_some(Self::All(left))
+            Self::Batch(writes) => {
+                let surviving = rng.below(writes.len().max(1) as u64) as usize;
+                let mut prefix: Vec<Self> = writes;
+                let next = (surviving < prefix.len()).then(|| prefix.remove(surviving));
+                prefix.truncate(surviving);
+                prefix.extend(next.and_then(|write| write.tear(rng)));
+                (!prefix.is_empty()).then_some(Self::Batch(prefix))
             }
-            Self::Hard(_)
+            Self::HardState(_)
             | Self::Install(..)
             | Self::Compact(..)
             | Self::Reset(_)
-            | Self::Rename(_) => None,
+            | Self::SetReplicaId(_) => None,
         }
     }
 }
 
 impl<P: Payload> Durable<P> {
-    fn set_hard(&mut self, hard: Option<Hard>) {
-        if let Some(hard) = hard {
-            self.hard = hard;
-            self.damage.hard = false;
+    fn set_hard_state(&mut self, hard_state: Option<HardState>) {
+        if let Some(hard_state) = hard_state {
+            self.hard_state = hard_state;
+            self.corruption.hard_state = false;
         }
     }
 
     fn compact(&mut self, upto: Index) {
         self.log.compact(upto);
         let base = self.log.base().index;
-        self.damage.entries.retain(|at| *at > base);
+        self.corruption.entries.retain(|at| *at > base);
     }
 }

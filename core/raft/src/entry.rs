@@ -7,7 +7,7 @@ use core::fmt::Debug;
 use core::hash::{Hash, Hasher};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use shardlab_base::hash::Fold;
+use shardlab_base::hash::StableHasher;
 use shardlab_base::hash::tagged;
 
 /// The application's command and state types.
@@ -21,28 +21,28 @@ pub trait Payload: Clone + Debug + PartialEq + Eq + Hash + Default {
     fn state_digest(state: &Self::State) -> u64;
 }
 
-pub trait Portable:
+pub trait SerializablePayload:
     Payload<Command: Serialize + DeserializeOwned, State: Serialize + DeserializeOwned>
 {
 }
 
 impl<P: Payload<Command: Serialize + DeserializeOwned, State: Serialize + DeserializeOwned>>
-    Portable for P
+    SerializablePayload for P
 {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(bound = "P: Portable")]
-pub enum What<P: Payload> {
+#[serde(bound = "P: SerializablePayload")]
+pub enum EntryData<P: Payload> {
     /// A new leader's first entry, which lets it commit entries from earlier terms.
-    Nothing,
+    Noop,
     Command(P::Command),
     /// A membership change; takes effect when appended.
     Members(Rc<Membership>),
 }
 
-tagged!(What<P> where P: Payload {
-    0 Nothing,
+tagged!(EntryData<P> where P: Payload {
+    0 Noop,
     1 Command(a),
     2 Members(a),
 });
@@ -50,38 +50,38 @@ tagged!(What<P> where P: Payload {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry<P: Payload> {
     pub term: Term,
-    pub what: What<P>,
+    pub data: EntryData<P>,
     bytes: u64,
     digest: u64,
 }
 
 /// The size is recomputed rather than serialized: sizes are summed, and a corrupt message could
 /// claim any value.
-impl<P: Portable> Serialize for Entry<P> {
+impl<P: SerializablePayload> Serialize for Entry<P> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (self.term, &self.what, self.digest).serialize(serializer)
+        (self.term, &self.data, self.digest).serialize(serializer)
     }
 }
 
-impl<'de, P: Portable> Deserialize<'de> for Entry<P> {
+impl<'de, P: SerializablePayload> Deserialize<'de> for Entry<P> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let (term, what, digest) = Deserialize::deserialize(deserializer)?;
-        Ok(Self { digest, ..Self::new(term, what) })
+        let (term, data, digest) = Deserialize::deserialize(deserializer)?;
+        Ok(Self { digest, ..Self::new(term, data) })
     }
 }
 
-const OVERHEAD: u64 = 16;
+const HEADER_BYTES: u64 = 16;
 
 impl<P: Payload> Entry<P> {
     #[must_use]
-    pub fn new(term: Term, what: What<P>) -> Self {
-        let digest = Fold::of(&(term, &what));
-        let bytes = match &what {
-            What::Nothing => 0,
-            What::Command(command) => P::command_bytes(command),
-            What::Members(members) => 4 * members.everybody().count() as u64,
+    pub fn new(term: Term, data: EntryData<P>) -> Self {
+        let digest = StableHasher::of(&(term, &data));
+        let bytes = match &data {
+            EntryData::Noop => 0,
+            EntryData::Command(command) => P::command_bytes(command),
+            EntryData::Members(members) => 4 * members.all_nodes().count() as u64,
         };
-        Self { term, what, bytes: OVERHEAD + bytes, digest }
+        Self { term, data, bytes: HEADER_BYTES + bytes, digest }
     }
 
     #[must_use]
@@ -104,9 +104,9 @@ impl<P: Payload> Hash for Entry<P> {
 
 /// The application state and membership as of `last_included`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(bound = "P: Portable")]
+#[serde(bound = "P: SerializablePayload")]
 pub struct Snapshot<P: Payload> {
-    pub mark: EntryId,
+    pub last_included: EntryId,
     pub members: Rc<Membership>,
     pub state: P::State,
     bytes: u64,
@@ -115,10 +115,10 @@ pub struct Snapshot<P: Payload> {
 
 impl<P: Payload> Snapshot<P> {
     #[must_use]
-    pub fn new(mark: EntryId, members: Rc<Membership>, state: P::State) -> Self {
-        let bytes = OVERHEAD + P::state_bytes(&state);
-        let digest = Fold::of(&(mark, &*members, P::state_digest(&state)));
-        Self { mark, members, state, bytes, digest }
+    pub fn new(last_included: EntryId, members: Rc<Membership>, state: P::State) -> Self {
+        let bytes = HEADER_BYTES + P::state_bytes(&state);
+        let digest = StableHasher::of(&(last_included, &*members, P::state_digest(&state)));
+        Self { last_included, members, state, bytes, digest }
     }
 
     #[must_use]

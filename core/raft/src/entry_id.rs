@@ -23,7 +23,7 @@ impl Index {
 
     /// Saturates at zero.
     #[must_use]
-    pub fn before(self) -> Self {
+    pub fn prev(self) -> Self {
         Self(self.0.saturating_sub(1))
     }
 }

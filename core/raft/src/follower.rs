@@ -5,8 +5,8 @@ use super::disk::Write;
 use super::entry::{Entry, Payload};
 use super::entry_id::{EntryId, Index};
 use super::membership::Membership;
-use super::message::{Body, Note};
-use super::node::{Node, NodeTurn};
+use super::message::{Body, RaftEvent};
+use super::node::{Node, NodeContext};
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
 
@@ -18,60 +18,60 @@ impl<P: Payload> Node<P> {
         entries: &Rc<[Entry<P>]>,
         commit: Index,
         acked: bool,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) {
         if prev.index < self.commit && self.log.term(prev.index).is_none() {
             // `prev` is already compacted.
-            self.acknowledge(from, self.commit, turn);
+            self.acknowledge(from, self.commit, ctx);
             return;
         }
-        if !self.log.holds(prev) {
-            let hint = self.log.last_not_after(prev.index, prev.term);
-            self.say(from, Body::Rejected { prev: prev.index, hint, acked }, turn);
+        if !self.log.contains(prev) {
+            let hint = self.log.find_conflict_by_term(prev.index, prev.term);
+            self.send(from, Body::Rejected { prev: prev.index, hint, acked }, ctx);
             return;
         }
         let upto = Index(prev.index.0 + entries.len() as u64);
         // Skip matching entries: a delayed append must not truncate later ones.
-        let mut known = 0;
-        if !self.makes(Bug::TruncateMatching) {
+        let mut matching = 0;
+        if !self.has_bug(Bug::TruncateMatching) {
             for entry in entries.iter() {
-                let index = Index(prev.index.0 + known as u64 + 1);
+                let index = Index(prev.index.0 + matching as u64 + 1);
                 if self.log.term(index) != Some(entry.term) {
                     break;
                 }
-                known += 1;
+                matching += 1;
             }
         }
-        let after = Index(prev.index.0 + known as u64);
-        let fresh = known < entries.len();
+        let after = Index(prev.index.0 + matching as u64);
+        let new_entries = matching < entries.len();
         // A conflict with a committed entry means that safety is already violated, for example by a
         // lying disk. Halt rather than hide it. With planted bugs, continue so that the checker
         // reports the result.
-        if fresh && after < self.commit && self.config.bugs == Bugs::default() {
-            turn.note(Note::AtOdds { after });
-            turn.halt();
+        if new_entries && after < self.commit && self.config.bugs == Bugs::default() {
+            ctx.trace(RaftEvent::CommitConflict { after });
+            ctx.halt();
             return;
         }
-        if fresh {
-            let fresh: Rc<[Entry<P>]> =
-                if known == 0 { entries.clone() } else { entries[known..].into() };
-            self.truncate(after, turn);
-            self.take_entries(&fresh);
-            turn.note(Note::Appended { after, entries: fresh.clone() });
+        if new_entries {
+            let new_entries: Rc<[Entry<P>]> =
+                if matching == 0 { entries.clone() } else { entries[matching..].into() };
+            self.truncate(after, ctx);
+            self.append_in_memory(&new_entries);
+            ctx.trace(RaftEvent::Appended { after, entries: new_entries.clone() });
             // Commit before queuing the write to keep trace events in order.
-            self.commit_to(commit.min(upto), None, turn);
-            let hard = self.hard_if_dirty();
+            self.commit_to(commit.min(upto), None, ctx);
+            let hard_state = self.take_dirty_hard_state();
             let prev = EntryId::new(after, self.log.term(after).unwrap_or(prev.term));
-            let number = self.save(Write::Append { hard, prev, entries: fresh });
-            self.disk.appends.push_back((number, self.log.last()));
-            if self.makes(Bug::AckUnsynced) {
-                turn.send(from, self.message(from, Body::Appended { upto }));
+            let write_seq = self.save(Write::Append { hard_state, prev, entries: new_entries });
+            self.write_state.appends.push_back((write_seq, self.log.last()));
+            if self.has_bug(Bug::AckUnsynced) {
+                ctx.send(from, self.message(from, Body::Appended { upto }));
             } else {
-                self.acknowledge(from, upto, turn);
+                self.acknowledge(from, upto, ctx);
             }
         } else {
-            self.commit_to(commit.min(upto), None, turn);
-            self.acknowledge(from, upto, turn);
+            self.commit_to(commit.min(upto), None, ctx);
+            self.acknowledge(from, upto, ctx);
         }
     }
 
@@ -80,12 +80,12 @@ impl<P: Payload> Node<P> {
         &mut self,
         upto: Index,
         counted: Option<Rc<Membership>>,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) {
         let upto = upto.min(self.log.last().index);
         if upto > self.commit {
             self.commit = upto;
-            turn.note(Note::Committed { upto, counted });
+            ctx.trace(RaftEvent::Committed { upto, counted });
         }
     }
 
@@ -95,20 +95,25 @@ impl<P: Payload> Node<P> {
         commit: EntryId,
         round: u64,
         stamp: Time,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) {
-        if commit.index <= self.commit || self.log.holds(commit) {
-            self.commit_to(commit.index, None, turn);
-            self.fresh = self.fresh.max(Some(stamp));
+        if commit.index <= self.commit || self.log.contains(commit) {
+            self.commit_to(commit.index, None, ctx);
+            self.safe_time = self.safe_time.max(Some(stamp));
         }
-        self.answer_beat(from, round, turn);
+        self.reply_to_heartbeat(from, round, ctx);
     }
 
     /// Also called for heartbeats addressed to a previous replica id, so that the leader learns the
     /// new one.
-    pub(super) fn answer_beat(&mut self, from: NodeId, round: u64, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn reply_to_heartbeat(
+        &mut self,
+        from: NodeId,
+        round: u64,
+        ctx: &mut NodeContext<'_, P>,
+    ) {
         if round > 0 {
-            self.say(from, Body::HeartbeatReply { round }, turn);
+            self.send(from, Body::HeartbeatReply { round }, ctx);
         }
     }
 }

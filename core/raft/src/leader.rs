@@ -2,50 +2,61 @@
 
 use super::bug::Bug;
 use super::disk::Write;
-use super::entry::{Entry, Payload, What};
+use super::entry::{Entry, EntryData, Payload};
 use super::entry_id::{EntryId, Index};
 use super::membership::ReplicaId;
-use super::message::{Body, Note, Refusal, Timer};
-use super::node::{LeaderState, Node, NodeTurn, Role};
-use super::progress::{Progress, Stage};
-use super::quorum::{self, Tally};
+use super::message::{Body, RaftError, RaftEvent, Timer};
+use super::node::{LeaderState, Node, NodeContext, Role};
+use super::progress::{Progress, ProgressState};
+use super::quorum::{self, VoteResult};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 
 impl<P: Payload> Node<P> {
-    pub(super) fn begin_reign(&mut self, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn init_leader_state(&mut self, ctx: &mut NodeContext<'_, P>) {
         let next = self.log.last().index.next();
-        let stored = self.leading.stored;
-        let uncommitted = self.log.from(self.commit.next()).map(|(_, entry)| entry.bytes()).sum();
-        self.leading = LeaderState { start: next, uncommitted, ..LeaderState::default() };
+        let stored = self.leader_state.durable_index;
+        let uncommitted =
+            self.log.iter_from(self.commit.next()).map(|(_, entry)| entry.bytes()).sum();
+        self.leader_state = LeaderState {
+            term_start_index: next,
+            uncommitted_bytes: uncommitted,
+            ..LeaderState::default()
+        };
         // With no append in flight, the whole log is durable.
-        self.leading.stored = match self.disk.appends.is_empty() {
+        self.leader_state.durable_index = match self.write_state.appends.is_empty() {
             true => self.log.last().index,
             false => stored,
         };
-        self.reach_out(next);
-        turn.arm(Timer::Heartbeat, self.config.heartbeat);
+        self.sync_progress(next);
+        ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
         if self.config.check_quorum {
-            turn.arm(Timer::Quorum, self.config.election.0);
+            ctx.set_timer(Timer::CheckQuorum, self.config.election_timeout.0);
         }
     }
 
     /// Makes the progress list match the membership. New peers are probed from `next`.
-    pub(super) fn reach_out(&mut self, next: Index) {
+    pub(super) fn sync_progress(&mut self, next: Index) {
         let members = self.members().clone();
-        self.leading.progress.retain(|(node, _)| members.contains(*node));
-        for node in members.everybody().filter(|node| *node != self.id) {
-            if let Err(place) = self.leading.progress.binary_search_by_key(&node, |(id, _)| *id) {
+        self.leader_state.progress.retain(|(node, _)| members.contains(*node));
+        for node in members.all_nodes().filter(|node| *node != self.id) {
+            if let Err(position) =
+                self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
+            {
                 let mut progress = Progress::new(members.replica_of(node), next);
                 progress.active = true;
-                self.leading.progress.insert(place, (node, progress));
+                self.leader_state.progress.insert(position, (node, progress));
             }
         }
     }
 
-    pub(super) fn progress_of(&mut self, node: NodeId) -> Option<&mut Progress<P>> {
-        self.leading.progress.iter_mut().find(|(id, _)| *id == node).map(|(_, progress)| progress)
+    pub(super) fn progress_mut(&mut self, node: NodeId) -> Option<&mut Progress<P>> {
+        self.leader_state
+            .progress
+            .iter_mut()
+            .find(|(id, _)| *id == node)
+            .map(|(_, progress)| progress)
     }
 
     /// Appends and replicates all of `commands`, or none. Returns the id of the last entry.
@@ -57,168 +68,182 @@ impl<P: Payload> Node<P> {
     pub fn propose(
         &mut self,
         commands: Vec<P::Command>,
-        turn: &mut NodeTurn<'_, P>,
-    ) -> Result<EntryId, Refusal> {
-        self.must_lead()?;
-        if self.leading.transfer.is_some() {
-            return Err(Refusal::Transferring);
+        ctx: &mut NodeContext<'_, P>,
+    ) -> Result<EntryId, RaftError> {
+        self.ensure_leader()?;
+        if self.leader_state.transfer.is_some() {
+            return Err(RaftError::Transferring);
         }
-        if self.leading.uncommitted > self.config.uncommitted_bytes {
-            return Err(Refusal::Full);
+        if self.leader_state.uncommitted_bytes > self.config.max_uncommitted_bytes {
+            return Err(RaftError::Full);
         }
-        self.append_own(commands.into_iter().map(What::Command).collect(), turn);
-        self.finish(turn);
+        self.append_as_leader(commands.into_iter().map(EntryData::Command).collect(), ctx);
+        self.flush(ctx);
         Ok(self.log.last())
     }
 
-    pub(super) fn append_own(&mut self, whats: Vec<What<P>>, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn append_as_leader(
+        &mut self,
+        payloads: Vec<EntryData<P>>,
+        ctx: &mut NodeContext<'_, P>,
+    ) {
         let term = self.term;
         let prev = self.log.last();
         let after = prev.index;
         let entries: Rc<[Entry<P>]> =
-            whats.into_iter().map(|what| Entry::new(term, what)).collect();
-        self.leading.uncommitted += entries.iter().map(Entry::bytes).sum::<u64>();
-        self.take_entries(&entries);
-        if self.members_since() > after {
-            self.note_members(turn);
-            self.reach_out(after.next());
+            payloads.into_iter().map(|data| Entry::new(term, data)).collect();
+        self.leader_state.uncommitted_bytes += entries.iter().map(Entry::bytes).sum::<u64>();
+        self.append_in_memory(&entries);
+        if self.membership_index() > after {
+            self.trace_membership(ctx);
+            self.sync_progress(after.next());
             // The new quorum may already confirm pending reads.
-            self.confirm(turn);
+            self.confirm_leadership(ctx);
         }
-        turn.note(Note::Appended { after, entries: entries.clone() });
-        self.leading.slice = Some((after.next(), entries.clone()));
+        ctx.trace(RaftEvent::Appended { after, entries: entries.clone() });
+        self.leader_state.cached_batch = Some((after.next(), entries.clone()));
         // Replicate in parallel with the local write (dissertation §10.2.1).
-        self.send_all(turn);
-        let hard = self.hard_if_dirty();
-        let number = self.save(Write::Append { hard, prev, entries });
+        self.broadcast_appends(ctx);
+        let hard_state = self.take_dirty_hard_state();
+        let write_seq = self.save(Write::Append { hard_state, prev, entries });
         let last = self.log.last();
-        if self.makes(Bug::AckUnsynced) {
-            self.leading.stored = last.index;
-            self.advance(turn);
+        if self.has_bug(Bug::AckUnsynced) {
+            self.leader_state.durable_index = last.index;
+            self.maybe_commit(ctx);
         } else {
-            self.disk.appends.push_back((number, last));
+            self.write_state.appends.push_back((write_seq, last));
         }
     }
 
-    pub(super) fn send_all(&mut self, turn: &mut NodeTurn<'_, P>) {
-        for at in 0..self.leading.progress.len() {
-            self.send_more(at, turn);
+    pub(super) fn broadcast_appends(&mut self, ctx: &mut NodeContext<'_, P>) {
+        for peer_index in 0..self.leader_state.progress.len() {
+            self.send_appends(peer_index, ctx);
         }
     }
 
-    pub(super) fn send_to(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
-        if let Ok(at) = self.leading.progress.binary_search_by_key(&node, |(id, _)| *id) {
-            self.send_more(at, turn);
+    pub(super) fn replicate_to(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
+        if let Ok(peer_index) =
+            self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
+        {
+            self.send_appends(peer_index, ctx);
         }
     }
 
     /// Sends missing entries until flow control pauses the peer.
-    fn send_more(&mut self, at: usize, turn: &mut NodeTurn<'_, P>) {
+    fn send_appends(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
         let last = self.log.last().index;
         loop {
-            let Some((node, progress)) = self.leading.progress.get(at) else { return };
+            let Some((node, progress)) = self.leader_state.progress.get(peer_index) else { return };
             let (node, next) = (*node, progress.next);
-            if progress.is_full(self.config.window, self.config.window_bytes) || next > last {
+            if progress.is_paused(self.config.max_inflight_appends, self.config.max_inflight_bytes)
+                || next > last
+            {
                 return;
             }
-            let Some(term) = self.log.term(next.before()).filter(|_| next > self.log.base().index)
+            let Some(term) = self.log.term(next.prev()).filter(|_| next > self.log.base().index)
             else {
-                self.send_snapshot(at, turn);
+                self.send_snapshot(peer_index, ctx);
                 return;
             };
-            let entries = self.slice(next);
-            let prev = EntryId::new(next.before(), term);
+            let entries = self.entries_from(next);
+            let prev = EntryId::new(next.prev(), term);
             let upto = Index(prev.index.0 + entries.len() as u64);
             let bytes = entries.iter().map(Entry::bytes).sum();
             let commit = self.commit;
-            let progress = &mut self.leading.progress[at].1;
+            let progress = &mut self.leader_state.progress[peer_index].1;
             let acked = prev.index <= progress.matched;
-            progress.sent(upto, bytes);
-            progress.told = progress.told.max(commit.min(upto));
-            self.say(node, Body::Append { prev, entries, commit, acked }, turn);
+            progress.on_append_sent(upto, bytes);
+            progress.sent_commit = progress.sent_commit.max(commit.min(upto));
+            self.send(node, Body::Append { prev, entries, commit, acked }, ctx);
         }
     }
 
     /// The next batch to send. Followers at the same index share one allocation.
-    fn slice(&mut self, from: Index) -> Rc<[Entry<P>]> {
+    fn entries_from(&mut self, from: Index) -> Rc<[Entry<P>]> {
         let last = self.log.last().index;
-        if let Some((start, entries)) = &self.leading.slice
+        if let Some((start, entries)) = &self.leader_state.cached_batch
             && *start == from
             && from.0 + entries.len() as u64 == last.0 + 1
             && (entries.len() == 1
-                || entries.iter().map(Entry::bytes).sum::<u64>() <= self.config.append_bytes)
+                || entries.iter().map(Entry::bytes).sum::<u64>() <= self.config.max_append_bytes)
         {
             return entries.clone();
         }
-        let entries = self.log.slice(from, self.config.append_bytes);
-        self.leading.slice = Some((from, entries.clone()));
+        let entries = self.log.slice(from, self.config.max_append_bytes);
+        self.leader_state.cached_batch = Some((from, entries.clone()));
         entries
     }
 
-    pub(super) fn beat(&mut self, turn: &mut NodeTurn<'_, P>) {
-        self.leading.round += 1;
-        let round = self.leading.round;
-        self.leading.rounds.push_back((round, turn.now));
-        while self.leading.rounds.len() > ROUNDS_MAX {
-            self.leading.rounds.pop_front();
+    pub(super) fn start_heartbeat_round(&mut self, ctx: &mut NodeContext<'_, P>) {
+        self.leader_state.round += 1;
+        let round = self.leader_state.round;
+        self.leader_state.pending_rounds.push_back((round, ctx.now));
+        while self.leader_state.pending_rounds.len() > MAX_PENDING_ROUNDS {
+            self.leader_state.pending_rounds.pop_front();
         }
-        self.say_beat(round, turn);
-        self.confirm(turn);
+        self.broadcast_heartbeat(round, ctx);
+        self.confirm_leadership(ctx);
     }
 
-    pub(super) fn say_beat(&mut self, round: u64, turn: &mut NodeTurn<'_, P>) {
-        for at in 0..self.leading.progress.len() {
-            let commit = self.commit_of(at);
-            let (node, progress) = &mut self.leading.progress[at];
-            progress.told = progress.told.max(commit.index);
+    pub(super) fn broadcast_heartbeat(&mut self, round: u64, ctx: &mut NodeContext<'_, P>) {
+        for peer_index in 0..self.leader_state.progress.len() {
+            let commit = self.commit_for_peer(peer_index);
+            let (node, progress) = &mut self.leader_state.progress[peer_index];
+            progress.sent_commit = progress.sent_commit.max(commit.index);
             let node = *node;
-            let stamp = self.vouches(at);
-            self.say(node, Body::Heartbeat { commit, round, stamp }, turn);
+            let stamp = self.safe_time_for_peer(peer_index);
+            self.send(node, Body::Heartbeat { commit, round, timestamp: stamp }, ctx);
         }
     }
 
     /// The last committed entry that the peer has acknowledged, or the zero id if it is compacted.
-    fn commit_of(&self, at: usize) -> EntryId {
-        let matched = self.leading.progress.get(at).map_or(Index(0), |(_, it)| it.matched);
+    fn commit_for_peer(&self, peer_index: usize) -> EntryId {
+        let matched =
+            self.leader_state.progress.get(peer_index).map_or(Index(0), |(_, it)| it.matched);
         let index = self.commit.min(matched);
         self.log.term(index).map_or(EntryId::default(), |term| EntryId::new(index, term))
     }
 
     /// The last time leadership was confirmed, if the peer has all committed entries; otherwise
     /// zero.
-    fn vouches(&self, at: usize) -> Time {
-        let holds = self.leading.progress.get(at).is_some_and(|(_, p)| p.matched >= self.commit);
-        let led_at = self.leading.led_at.filter(|_| holds && self.has_committed_own());
-        led_at.unwrap_or(Time::ZERO)
+    fn safe_time_for_peer(&self, peer_index: usize) -> Time {
+        let caught_up = self
+            .leader_state
+            .progress
+            .get(peer_index)
+            .is_some_and(|(_, p)| p.matched >= self.commit);
+        let confirmed_at =
+            self.leader_state.confirmed_at.filter(|_| caught_up && self.has_committed_in_term());
+        confirmed_at.unwrap_or(Time::ZERO)
     }
 
-    pub(super) fn on_beat(&mut self, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn on_heartbeat_timer(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
-            turn.arm(Timer::Heartbeat, self.config.heartbeat);
-            self.beat(turn);
-            self.tend_returned(turn);
-            self.tend_wanted(turn);
+            ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
+            self.start_heartbeat_round(ctx);
+            self.advance_readmission(ctx);
+            self.advance_reconfiguration(ctx);
         }
     }
 
-    pub(super) fn on_appended(&mut self, from: NodeId, upto: Index, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn on_appended(&mut self, from: NodeId, upto: Index, ctx: &mut NodeContext<'_, P>) {
         let last = self.log.last().index;
         if self.role != Role::Leader || upto > last {
             return;
         }
-        let timeout = self.config.election.0;
-        let Some(progress) = self.progress_of(from) else { return };
-        progress.is_there(turn.now);
-        let news = progress.took(upto);
-        progress.run(last, turn.now, timeout);
-        if news {
-            self.advance(turn);
+        let timeout = self.config.election_timeout.0;
+        let Some(progress) = self.progress_mut(from) else { return };
+        progress.record_contact(ctx.now);
+        let advanced = progress.on_ack(upto);
+        progress.update_catch_up(last, ctx.now, timeout);
+        if advanced {
+            self.maybe_commit(ctx);
         }
-        self.tend_wanted(turn);
+        self.advance_reconfiguration(ctx);
         if self.role == Role::Leader {
-            self.send_to(from, turn);
-            self.tell_commit_to(from, turn);
-            self.hand_over(from, turn);
+            self.replicate_to(from, ctx);
+            self.send_commit_to(from, ctx);
+            self.maybe_send_timeout_now(from, ctx);
         }
     }
 
@@ -229,173 +254,181 @@ impl<P: Payload> Node<P> {
         prev: Index,
         hint: EntryId,
         acked: bool,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) {
         if self.role != Role::Leader {
             return;
         }
         if acked {
-            self.found_out(from, turn);
+            self.on_follower_data_loss(from, ctx);
             return;
         }
         // Skip local entries with terms above the hint's, which cannot match.
-        let agreed = self.log.last_not_after(hint.index, hint.term);
-        let Some(progress) = self.progress_of(from) else { return };
-        progress.is_there(turn.now);
-        if progress.refused(prev, agreed.index) {
-            self.send_to(from, turn);
+        let agreed = self.log.find_conflict_by_term(hint.index, hint.term);
+        let Some(progress) = self.progress_mut(from) else { return };
+        progress.record_contact(ctx.now);
+        if progress.on_reject(prev, agreed.index) {
+            self.replicate_to(from, ctx);
         }
     }
 
-    pub(super) fn on_alive(
+    pub(super) fn on_heartbeat_reply(
         &mut self,
         from: NodeId,
         replica: ReplicaId,
         round: u64,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) {
         if self.role != Role::Leader {
             return;
         }
-        self.meet_replica(from, replica, round, turn);
-        if self.progress_of(from).is_none_or(|progress| progress.replica != replica) {
+        self.observe_replica(from, replica, round, ctx);
+        if self.progress_mut(from).is_none_or(|progress| progress.replica != replica) {
             return;
         }
-        let (window, bytes) = (self.config.window, self.config.window_bytes);
+        let (window, bytes) = (self.config.max_inflight_appends, self.config.max_inflight_bytes);
         let last = self.log.last().index;
-        let Some(progress) = self.progress_of(from) else { return };
-        progress.is_there(turn.now);
-        progress.heard(window, bytes, last);
-        if round <= progress.round && self.makes(Bug::ReusedRead) {
-            self.confirm_by_name(from, round, turn);
+        let Some(progress) = self.progress_mut(from) else { return };
+        progress.record_contact(ctx.now);
+        progress.on_heartbeat_reply(window, bytes, last);
+        if round <= progress.round && self.has_bug(Bug::ReusedRead) {
+            self.confirm_by_client_token(from, round, ctx);
         }
         // Ignore replies to rounds that have not started. `ReusedRead` uses client ids as rounds
         // and cannot tell.
-        let begun = round <= self.leading.round || self.makes(Bug::ReusedRead);
-        let Some(progress) = self.progress_of(from) else { return };
+        let valid_round = round <= self.leader_state.round || self.has_bug(Bug::ReusedRead);
+        let Some(progress) = self.progress_mut(from) else { return };
         // Common case: nothing to send.
-        let has_all = progress.matched >= last && matches!(progress.stage, Stage::Replicate);
-        if begun && round > progress.round {
+        let caught_up =
+            progress.matched >= last && matches!(progress.state, ProgressState::Replicate);
+        if valid_round && round > progress.round {
             progress.round = round;
-            self.confirm(turn);
+            self.confirm_leadership(ctx);
         }
-        if has_all {
+        if caught_up {
             return;
         }
-        self.nudge(from, turn);
-        self.send_to(from, turn);
-        self.feel(from, turn);
-        self.remind(from, turn);
+        self.retry_snapshot_chunk(from, ctx);
+        self.replicate_to(from, ctx);
+        self.probe_tail(from, ctx);
+        self.notify_data_loss(from, ctx);
     }
 
     /// Sends an empty append at the end of the log; a rejection reveals lost appends.
-    fn feel(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
+    fn probe_tail(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
         let last = self.log.last();
         let commit = self.commit;
-        let Some(progress) = self.progress_of(node) else { return };
-        let careful = !progress.forgot && !matches!(progress.stage, Stage::Snapshot { .. });
-        if careful && progress.next > last.index && progress.matched < last.index {
+        let Some(progress) = self.progress_mut(node) else { return };
+        let can_probe =
+            !progress.data_lost && !matches!(progress.state, ProgressState::Snapshot { .. });
+        if can_probe && progress.next > last.index && progress.matched < last.index {
             let entries: Rc<[Entry<P>]> = Rc::new([]);
-            self.say(node, Body::Append { prev: last, entries, commit, acked: false }, turn);
+            self.send(node, Body::Append { prev: last, entries, commit, acked: false }, ctx);
         }
     }
 
     /// The highest index that is durable on a quorum.
-    fn held(&self) -> Index {
+    fn quorum_index(&self) -> Index {
         let members = self.members();
-        let leading = &self.leading;
+        let leader_state = &self.leader_state;
         let matched = |node: NodeId| {
             if node == self.id {
-                return leading.stored.0;
+                return leader_state.durable_index.0;
             }
-            let known = leading.progress.iter().find(|(id, _)| *id == node);
-            known
-                .filter(|(node, progress)| self.relies_on(*node, progress))
+            let peer = leader_state.progress.iter().find(|(id, _)| *id == node);
+            peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
                 .map_or(0, |(_, progress)| progress.matched.0)
         };
-        if self.makes(Bug::LearnerCounts) {
-            return self.held_with_learners(matched);
+        if self.has_bug(Bug::LearnerCounts) {
+            return self.quorum_index_with_learners(matched);
         }
-        quorum::joint_reached(&members.voters, &members.outgoing, matched)
+        quorum::joint_majority_index(&members.voters, &members.outgoing, matched)
     }
 
     /// Implements `Bug::LearnerCounts`.
     #[cold]
-    fn held_with_learners(&self, matched: impl Fn(NodeId) -> u64) -> Index {
+    fn quorum_index_with_learners(&self, matched: impl Fn(NodeId) -> u64) -> Index {
         let members = self.members();
-        let mut numbers: Vec<u64> = members.everybody().map(matched).collect();
-        numbers.sort_by(|one, two| two.cmp(one));
+        let mut indexes: Vec<u64> = members.all_nodes().map(matched).collect();
+        indexes.sort_by(|one, two| two.cmp(one));
         let needed = quorum::majority(members.voters.len());
-        Index(numbers.get(needed.saturating_sub(1)).copied().unwrap_or(0))
+        Index(indexes.get(needed.saturating_sub(1)).copied().unwrap_or(0))
     }
 
     /// Commits the quorum index if its entry is from the current term.
-    pub(super) fn advance(&mut self, turn: &mut NodeTurn<'_, P>) {
-        let held = self.held();
-        let own = self.log.term(held) == Some(self.term) || self.makes(Bug::CommitOldTerms);
-        if held <= self.commit || !own {
+    pub(super) fn maybe_commit(&mut self, ctx: &mut NodeContext<'_, P>) {
+        let quorum_index = self.quorum_index();
+        let in_current_term =
+            self.log.term(quorum_index) == Some(self.term) || self.has_bug(Bug::CommitOldTerms);
+        if quorum_index <= self.commit || !in_current_term {
             return;
         }
         let freed: u64 = self
             .log
-            .from(self.commit.next())
-            .take_while(|(index, _)| *index <= held)
+            .iter_from(self.commit.next())
+            .take_while(|(index, _)| *index <= quorum_index)
             .map(|(_, entry)| entry.bytes())
             .sum();
-        self.leading.uncommitted = self.leading.uncommitted.saturating_sub(freed);
-        self.commit_to(held, Some(self.members().clone()), turn);
-        self.tell_commit(turn);
-        self.release_early_reads(turn);
-        self.end_change(turn);
+        self.leader_state.uncommitted_bytes =
+            self.leader_state.uncommitted_bytes.saturating_sub(freed);
+        self.commit_to(quorum_index, Some(self.members().clone()), ctx);
+        self.broadcast_commit(ctx);
+        self.release_early_reads(ctx);
+        self.finish_membership_change(ctx);
     }
 
     /// Sends the commit index to peers that lack it, without waiting for the next heartbeat.
-    fn tell_commit(&mut self, turn: &mut NodeTurn<'_, P>) {
-        for at in 0..self.leading.progress.len() {
-            self.tell_commit_at(at, turn);
+    fn broadcast_commit(&mut self, ctx: &mut NodeContext<'_, P>) {
+        for peer_index in 0..self.leader_state.progress.len() {
+            self.send_commit_at(peer_index, ctx);
         }
     }
 
     /// For a follower whose acknowledgement arrived after the commit.
-    fn tell_commit_to(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
-        if let Ok(at) = self.leading.progress.binary_search_by_key(&node, |(id, _)| *id) {
-            self.tell_commit_at(at, turn);
+    fn send_commit_to(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
+        if let Ok(peer_index) =
+            self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
+        {
+            self.send_commit_at(peer_index, ctx);
         }
     }
 
-    fn tell_commit_at(&mut self, at: usize, turn: &mut NodeTurn<'_, P>) {
-        let commit = self.commit_of(at);
-        let Some((node, progress)) = self.leading.progress.get_mut(at) else { return };
-        if commit.index > progress.told && !matches!(progress.stage, Stage::Snapshot { .. }) {
-            progress.told = commit.index;
+    fn send_commit_at(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
+        let commit = self.commit_for_peer(peer_index);
+        let Some((node, progress)) = self.leader_state.progress.get_mut(peer_index) else { return };
+        if commit.index > progress.sent_commit
+            && !matches!(progress.state, ProgressState::Snapshot { .. })
+        {
+            progress.sent_commit = commit.index;
             let node = *node;
-            let stamp = self.vouches(at);
-            self.say(node, Body::Heartbeat { commit, round: 0, stamp }, turn);
+            let stamp = self.safe_time_for_peer(peer_index);
+            self.send(node, Body::Heartbeat { commit, round: 0, timestamp: stamp }, ctx);
         }
     }
 
     /// Steps down unless a quorum was active since the last check.
-    pub(super) fn on_quorum(&mut self, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn check_quorum(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role != Role::Leader {
             return;
         }
-        let progress = &self.leading.progress;
-        let heard = |node: NodeId| {
-            let known = progress.iter().find(|(id, _)| *id == node);
-            let heard = known
-                .is_some_and(|(node, progress)| progress.active && self.relies_on(*node, progress));
-            Some(node == self.id || heard)
+        let progress = &self.leader_state.progress;
+        let is_active = |node: NodeId| {
+            let peer = progress.iter().find(|(id, _)| *id == node);
+            let is_active = peer.is_some_and(|(node, progress)| {
+                progress.active && self.counts_toward_quorum(*node, progress)
+            });
+            Some(node == self.id || is_active)
         };
-        if self.tally(heard) != Tally::Won {
-            turn.note(Note::QuorumLost { term: self.term });
-            self.become_follower(self.term, None, turn);
+        if self.tally(is_active) != VoteResult::Won {
+            ctx.trace(RaftEvent::QuorumLost { term: self.term });
+            self.become_follower(self.term, None, ctx);
             return;
         }
-        for (_, progress) in &mut self.leading.progress {
+        for (_, progress) in &mut self.leader_state.progress {
             progress.active = false;
         }
-        turn.arm(Timer::Quorum, self.config.election.0);
+        ctx.set_timer(Timer::CheckQuorum, self.config.election_timeout.0);
     }
 }
 
-const ROUNDS_MAX: usize = 64;
+const MAX_PENDING_ROUNDS: usize = 64;

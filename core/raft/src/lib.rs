@@ -35,6 +35,7 @@ pub mod app;
 pub mod bug;
 pub mod config;
 pub mod disk;
+pub mod display;
 mod election;
 pub mod entry;
 pub mod entry_id;
@@ -46,6 +47,7 @@ pub mod log;
 pub mod machine;
 pub mod membership;
 pub mod message;
+mod message_kind;
 pub mod node;
 pub mod progress;
 pub mod quorum;
@@ -53,18 +55,16 @@ mod read;
 mod readmit;
 mod reconfigure;
 mod snapshot;
-mod subject;
-pub mod tell;
 
 pub use app::{App, Replica};
 pub use bug::Bug;
 pub use config::Config;
-pub use disk::{Durable, Hard, Write};
-pub use entry::{Entry, Payload, Snapshot, What};
+pub use disk::{Durable, HardState, Write};
+pub use entry::{Entry, EntryData, Payload, Snapshot};
 pub use entry_id::{EntryId, Index, Term};
 pub use log::Log;
 pub use membership::{Membership, ReplicaId};
-pub use message::{Body, Message, Note, Refusal, Timer};
+pub use message::{Body, Message, RaftError, RaftEvent, Timer};
 pub use node::{Node, Role};
 
 #[cfg(test)]

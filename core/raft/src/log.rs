@@ -3,14 +3,14 @@
 use super::entry::{Entry, Payload};
 use super::entry_id::{EntryId, Index, Term};
 use alloc::rc::Rc;
-use shardlab_base::shelf::Shelf;
+use shardlab_base::cow_log::CowLog;
 
 /// The entries after `base`. Batches are shared with messages, writes and clones, so each entry is
 /// stored once.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Log<P: Payload> {
     base: EntryId,
-    entries: Shelf<Slot<P>>,
+    entries: CowLog<Slot<P>>,
     /// Term of the last entry or of the base; cached for heartbeats.
     last_term: Term,
     bytes: u64,
@@ -19,15 +19,15 @@ pub struct Log<P: Payload> {
 /// An entry within a shared batch.
 #[derive(Clone, Debug)]
 struct Slot<P: Payload> {
-    among: Rc<[Entry<P>]>,
-    at: u32,
+    batch: Rc<[Entry<P>]>,
+    offset: u32,
     /// Cached to avoid dereferencing `batch`.
     term: Term,
 }
 
 impl<P: Payload> Slot<P> {
     fn entry(&self) -> &Entry<P> {
-        &self.among[self.at as usize]
+        &self.batch[self.offset as usize]
     }
 }
 
@@ -43,13 +43,13 @@ fn bytes_of<'s, P: Payload + 's>(slots: impl Iterator<Item = &'s Slot<P>>) -> u6
 
 impl<P: Payload> Default for Log<P> {
     fn default() -> Self {
-        Self::behind(EntryId::default())
+        Self::with_base(EntryId::default())
     }
 }
 
 impl<P: Payload> Log<P> {
-    fn behind(base: EntryId) -> Self {
-        Self { base, entries: Shelf::default(), last_term: base.term, bytes: 0 }
+    fn with_base(base: EntryId) -> Self {
+        Self { base, entries: CowLog::default(), last_term: base.term, bytes: 0 }
     }
 
     /// The id preceding the first entry.
@@ -80,13 +80,13 @@ impl<P: Payload> Log<P> {
         self.entries.is_empty()
     }
 
-    fn place(&self, index: Index) -> Option<usize> {
-        index.0.checked_sub(self.base.index.0 + 1).map(|place| place as usize)
+    fn position(&self, index: Index) -> Option<usize> {
+        index.0.checked_sub(self.base.index.0 + 1).map(|position| position as usize)
     }
 
     #[must_use]
     pub fn get(&self, index: Index) -> Option<&Entry<P>> {
-        self.entries.get(self.place(index)?).map(Slot::entry)
+        self.entries.get(self.position(index)?).map(Slot::entry)
     }
 
     /// `None` if `index` is before the base or past the end.
@@ -98,58 +98,63 @@ impl<P: Payload> Log<P> {
         if index == self.last().index {
             return Some(self.last_term);
         }
-        self.entries.get(self.place(index)?).map(|slot| slot.term)
+        self.entries.get(self.position(index)?).map(|slot| slot.term)
     }
 
     #[must_use]
-    pub fn holds(&self, mark: EntryId) -> bool {
-        self.term(mark.index) == Some(mark.term)
+    pub fn contains(&self, entry_id: EntryId) -> bool {
+        self.term(entry_id.index) == Some(entry_id.term)
     }
 
-    pub fn from(&self, index: Index) -> impl Iterator<Item = (Index, &Entry<P>)> {
+    pub fn iter_from(&self, index: Index) -> impl Iterator<Item = (Index, &Entry<P>)> {
         let start = index.max(self.base.index.next());
-        let place = self.place(start).unwrap_or(0).min(self.entries.len());
-        (start.0..).map(Index).zip(self.entries.from(place).map(Slot::entry))
+        let position = self.position(start).unwrap_or(0).min(self.entries.len());
+        (start.0..).map(Index).zip(self.entries.iter_from(position).map(Slot::entry))
     }
 
     /// Entries starting at `from`, up to `max_bytes` but at least one if any exists.
     #[must_use]
-    pub fn slice(&self, from: Index, bytes_max: u64) -> Rc<[Entry<P>]> {
-        let Some(place) = self.place(from) else { return Rc::new([]) };
+    pub fn slice(&self, from: Index, max_bytes: u64) -> Rc<[Entry<P>]> {
+        let Some(position) = self.position(from) else { return Rc::new([]) };
         let mut bytes = 0;
         let mut count = 0;
-        for slot in self.entries.from(place) {
+        for slot in self.entries.iter_from(position) {
             bytes += slot.entry().bytes();
-            if count > 0 && bytes > bytes_max {
+            if count > 0 && bytes > max_bytes {
                 break;
             }
             count += 1;
         }
-        match (self.entries.get(place), self.entries.get(place + count.max(1) - 1)) {
+        match (self.entries.get(position), self.entries.get(position + count.max(1) - 1)) {
             // The range is exactly one batch: share it.
             (Some(first), Some(last))
-                if (first.at, first.among.len()) == (0, count)
-                    && Rc::ptr_eq(&first.among, &last.among) =>
+                if (first.offset, first.batch.len()) == (0, count)
+                    && Rc::ptr_eq(&first.batch, &last.batch) =>
             {
-                first.among.clone()
+                first.batch.clone()
             }
-            _ => self.entries.from(place).take(count).map(|slot| slot.entry().clone()).collect(),
+            _ => self
+                .entries
+                .iter_from(position)
+                .take(count)
+                .map(|slot| slot.entry().clone())
+                .collect(),
         }
     }
 
     pub fn append(&mut self, entries: &Rc<[Entry<P>]>) {
         self.bytes += entries.iter().map(Entry::bytes).sum::<u64>();
-        for (at, entry) in (0..).zip(entries.iter()) {
-            self.entries.push(Slot { among: entries.clone(), at, term: entry.term });
+        for (offset, entry) in (0..).zip(entries.iter()) {
+            self.entries.push(Slot { batch: entries.clone(), offset, term: entry.term });
             self.last_term = entry.term;
         }
     }
 
     pub fn truncate(&mut self, after: Index) {
-        let kept = after.0.saturating_sub(self.base.index.0) as usize;
-        if kept < self.entries.len() {
-            self.bytes -= bytes_of(self.entries.from(kept));
-            self.entries.truncate(kept);
+        let new_len = after.0.saturating_sub(self.base.index.0) as usize;
+        if new_len < self.entries.len() {
+            self.bytes -= bytes_of(self.entries.iter_from(new_len));
+            self.entries.truncate(new_len);
             self.last_term = self.entries.last().map_or(self.base.term, |slot| slot.term);
         }
     }
@@ -157,23 +162,23 @@ impl<P: Payload> Log<P> {
     /// Discards entries through `upto`. Does nothing if `upto` is out of range.
     pub fn compact(&mut self, upto: Index) {
         let Some(term) = self.term(upto) else { return };
-        let gone = (upto.0 - self.base.index.0) as usize;
-        self.bytes -= bytes_of(self.entries.from(0).take(gone));
-        self.entries.forget(gone);
+        let discarded = (upto.0 - self.base.index.0) as usize;
+        self.bytes -= bytes_of(self.entries.iter_from(0).take(discarded));
+        self.entries.drop_front(discarded);
         self.base = EntryId::new(upto, term);
     }
 
-    pub fn restart(&mut self, base: EntryId) {
-        *self = Self::behind(base);
+    pub fn reset(&mut self, base: EntryId) {
+        *self = Self::with_base(base);
     }
 
     /// The last entry at or before `index` whose term is at most `term`: the latest point where
     /// this log could match one with `term` at `index`.
     #[must_use]
-    pub fn last_not_after(&self, index: Index, term: Term) -> EntryId {
+    pub fn find_conflict_by_term(&self, index: Index, term: Term) -> EntryId {
         let mut at = index.min(self.last().index);
-        while at > self.base.index && self.term(at).is_some_and(|here| here > term) {
-            at = at.before();
+        while at > self.base.index && self.term(at).is_some_and(|entry_term| entry_term > term) {
+            at = at.prev();
         }
         EntryId::new(at, self.term(at).unwrap_or(self.base.term))
     }

@@ -4,12 +4,12 @@ use super::config::Config;
 use super::disk::{Durable, Write};
 use super::entry::Payload;
 use super::entry_id::{EntryId, Index};
-use super::message::{Message, Note, Refusal, Timer};
-use super::node::{Node, NodeTurn};
+use super::message::{Message, RaftError, RaftEvent, Timer};
+use super::node::{Node, NodeContext};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
-use shardlab_base::machine::{Input, Machine, RequestId, Turn};
+use shardlab_base::machine::{Context, Input, Machine, RequestId};
 use shardlab_base::{NodeId, Rng};
 
 #[derive(Clone, Debug, PartialEq)]
@@ -40,44 +40,44 @@ tagged!(Request<P> where P: Payload {
 pub enum Reply {
     /// Appended to the leader's log; may or may not commit.
     Proposed(EntryId),
-    Noted,
+    Accepted,
     /// Definitely not executed.
-    Refused(Refusal),
+    Refused(RaftError),
     /// The read may be served once this index is applied.
     ReadAt(Index),
 }
 
 tagged!(Reply {
     0 Proposed(a),
-    1 Noted,
+    1 Accepted,
     2 Refused(a),
     3 ReadAt(a),
 });
 
 impl<P: Payload> Node<P> {
     /// Read results arrive later through `next_read`, keyed by `id`.
-    pub(super) fn asked(
+    pub(super) fn handle_request(
         &mut self,
         id: RequestId,
         request: Request<P>,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) -> Reply {
-        let done = match request {
+        let result = match request {
             Request::Campaign => {
-                self.campaign(turn);
-                Ok(Reply::Noted)
+                self.campaign(ctx);
+                Ok(Reply::Accepted)
             }
-            Request::Propose(commands) => self.propose(commands, turn).map(Reply::Proposed),
+            Request::Propose(commands) => self.propose(commands, ctx).map(Reply::Proposed),
             Request::Read { lease } => {
-                self.read(u64::from(id.0), u64::from(id.0), lease, turn);
-                Ok(Reply::Noted)
+                self.read(u64::from(id.0), u64::from(id.0), lease, ctx);
+                Ok(Reply::Accepted)
             }
             Request::Members(voters, learners) => {
-                self.reconfigure(&voters, &learners, turn).map(|_| Reply::Noted)
+                self.reconfigure(&voters, &learners, ctx).map(|_| Reply::Accepted)
             }
-            Request::Transfer(to) => self.transfer(to, turn).map(|()| Reply::Noted),
+            Request::Transfer(to) => self.transfer(to, ctx).map(|()| Reply::Accepted),
         };
-        done.unwrap_or_else(Reply::Refused)
+        result.unwrap_or_else(Reply::Refused)
     }
 }
 
@@ -89,39 +89,39 @@ impl<P: Payload> Machine for Node<P> {
     type Timer = Timer;
     type Request = Request<P>;
     type Reply = Reply;
-    type Note = Note<P>;
+    type TraceEvent = RaftEvent<P>;
 
-    fn boot(config: &Rc<Config>, durable: &Durable<P>, turn: &mut Turn<'_, Self>) -> Self {
-        Self::start(config, durable, turn)
+    fn boot(config: &Rc<Config>, durable: &Durable<P>, ctx: &mut Context<'_, Self>) -> Self {
+        Self::start(config, durable, ctx)
     }
 
-    fn settle(durable: &mut Durable<P>, write: Write<P>) {
-        write.settle(durable);
+    fn apply_write(durable: &mut Durable<P>, write: Write<P>) {
+        write.apply(durable);
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match input {
-            Input::Message { from, message } => self.receive(from, &message, turn),
-            Input::Timer(timer) => self.ring(timer, turn),
+            Input::Message { from, message } => self.receive(from, &message, ctx),
+            Input::Timer(timer) => self.on_timer(timer, ctx),
             // The disk state is unknown until recovery runs.
-            Input::WriteFailed(_) => return turn.halt(),
+            Input::WriteFailed(_) => return ctx.halt(),
             Input::Request { id, request } => {
-                let reply = self.asked(id, request, turn);
-                if reply != Reply::Noted || !self.reading.answers.is_empty() {
-                    turn.reply(id, reply);
+                let reply = self.handle_request(id, request, ctx);
+                if reply != Reply::Accepted || !self.reads.completed.is_empty() {
+                    ctx.reply(id, reply);
                 }
             }
         }
         let _ = self.next_installed();
         while self.next_committed().is_some() {}
-        while let Some((own, index)) = self.next_read() {
+        while let Some((read_id, index)) = self.next_read() {
             let reply = index.map_or_else(Reply::Refused, Reply::ReadAt);
-            turn.reply(RequestId(own as u32), reply);
+            ctx.reply(RequestId(read_id as u32), reply);
         }
     }
 
-    fn tear(write: Write<P>, rng: &mut Rng) -> Option<Write<P>> {
-        write.torn(rng)
+    fn tear_write(write: Write<P>, rng: &mut Rng) -> Option<Write<P>> {
+        write.tear(rng)
     }
 
     fn wiped_disk(_: &Self::Config) -> Durable<P> {
@@ -129,7 +129,7 @@ impl<P: Payload> Machine for Node<P> {
     }
 
     fn corrupt(durable: &mut Durable<P>, rng: &mut Rng) -> bool {
-        durable.damage(rng)
+        durable.corrupt(rng)
     }
 
     fn disk_bytes(durable: &Durable<P>) -> u64 {

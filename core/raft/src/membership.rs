@@ -19,16 +19,16 @@ impl ReplicaId {
 
 /// A member that rejoined under a new replica id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Returned {
+pub struct ReadmittedReplica {
     pub node: NodeId,
     pub replica: ReplicaId,
     /// A former voter, to be promoted once it has caught up.
-    pub voter: bool,
+    pub pending_promotion: bool,
 }
 
 /// The membership to adopt once all new voters have caught up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Wanted {
+pub struct TargetMembership {
     pub voters: Vec<NodeId>,
     pub learners: Vec<NodeId>,
 }
@@ -44,13 +44,13 @@ pub struct Membership {
     pub learners_next: Vec<NodeId>,
     /// The leader leaves joint consensus as soon as this membership commits.
     pub auto_leave: bool,
-    pub returned: Vec<Returned>,
+    pub readmitted: Vec<ReadmittedReplica>,
     /// Stored in the log so that the next leader can complete the change.
-    pub wanted: Option<Wanted>,
+    pub target: Option<TargetMembership>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum MembershipChange {
     Voter(NodeId),
     Learner(NodeId),
     Remove(NodeId),
@@ -58,7 +58,7 @@ pub enum Change {
     Readmit(NodeId, ReplicaId),
 }
 
-tagged!(Change {
+tagged!(MembershipChange {
     0 Voter(a),
     1 Learner(a),
     2 Remove(a),
@@ -67,41 +67,41 @@ tagged!(Change {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
-pub enum Invalid {
-    Joint = 0,
+pub enum MembershipError {
+    AlreadyJoint = 0,
     NotJoint = 1,
     NoVoters = 2,
-    TooMany = 3,
+    RequiresJoint = 3,
 }
 
-impl Invalid {
+impl MembershipError {
     #[must_use]
-    pub fn words(self) -> &'static str {
+    pub fn message(self) -> &'static str {
         match self {
-            Self::Joint => "members are being changed already",
+            Self::AlreadyJoint => "members are being changed already",
             Self::NotJoint => "no change of members is under way",
             Self::NoVoters => "nobody would be left to vote",
-            Self::TooMany => "more than one voter changes, which needs a joint step",
+            Self::RequiresJoint => "more than one voter changes, which needs a joint step",
         }
     }
 }
 
-fn add(list: &mut Vec<NodeId>, node: NodeId) {
-    if let Err(place) = list.binary_search(&node) {
-        list.insert(place, node);
+fn insert_sorted(list: &mut Vec<NodeId>, node: NodeId) {
+    if let Err(position) = list.binary_search(&node) {
+        list.insert(position, node);
     }
 }
 
-fn take(list: &mut Vec<NodeId>, node: NodeId) {
+fn remove_node(list: &mut Vec<NodeId>, node: NodeId) {
     list.retain(|other| *other != node);
 }
 
 impl Membership {
     #[must_use]
-    pub fn of(voters: impl IntoIterator<Item = NodeId>) -> Self {
+    pub fn from_voters(voters: impl IntoIterator<Item = NodeId>) -> Self {
         let mut members = Self::default();
         for voter in voters {
-            add(&mut members.voters, voter);
+            insert_sorted(&mut members.voters, voter);
         }
         members
     }
@@ -113,65 +113,73 @@ impl Membership {
 
     /// Includes outgoing voters.
     #[must_use]
-    pub fn votes(&self, node: NodeId) -> bool {
+    pub fn is_voter(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.outgoing.contains(&node)
     }
 
     #[must_use]
     pub fn contains(&self, node: NodeId) -> bool {
-        self.votes(node) || self.learners.contains(&node) || self.learners_next.contains(&node)
+        self.is_voter(node) || self.learners.contains(&node) || self.learners_next.contains(&node)
     }
 
     /// All voters and learners, sorted and deduplicated.
-    pub fn everybody(&self) -> impl Iterator<Item = NodeId> {
+    pub fn all_nodes(&self) -> impl Iterator<Item = NodeId> {
         let mut all: Vec<NodeId> = Vec::new();
         for list in [&self.voters, &self.outgoing, &self.learners, &self.learners_next] {
             for node in list {
-                add(&mut all, *node);
+                insert_sorted(&mut all, *node);
             }
         }
         all.into_iter()
     }
 
-    fn change(&mut self, changes: &[Change]) -> Result<(), Invalid> {
+    fn apply_changes(&mut self, changes: &[MembershipChange]) -> Result<(), MembershipError> {
         for change in changes {
             match *change {
-                Change::Voter(node) => {
-                    take(&mut self.learners, node);
-                    take(&mut self.learners_next, node);
-                    add(&mut self.voters, node);
-                    self.settle_returned(node);
+                MembershipChange::Voter(node) => {
+                    remove_node(&mut self.learners, node);
+                    remove_node(&mut self.learners_next, node);
+                    insert_sorted(&mut self.voters, node);
+                    self.clear_pending_promotion(node);
                 }
-                Change::Learner(node) if self.learners.contains(&node) => {
-                    self.settle_returned(node);
+                MembershipChange::Learner(node) if self.learners.contains(&node) => {
+                    self.clear_pending_promotion(node);
                 }
-                Change::Learner(node) => {
-                    self.settle_returned(node);
-                    take(&mut self.voters, node);
+                MembershipChange::Learner(node) => {
+                    self.clear_pending_promotion(node);
+                    remove_node(&mut self.voters, node);
                     // A demoted voter stays in the outgoing quorum until joint consensus ends.
-                    let still = self.outgoing.contains(&node);
-                    add(if still { &mut self.learners_next } else { &mut self.learners }, node);
+                    let is_outgoing = self.outgoing.contains(&node);
+                    insert_sorted(
+                        if is_outgoing { &mut self.learners_next } else { &mut self.learners },
+                        node,
+                    );
                 }
-                Change::Remove(node) => {
-                    take(&mut self.voters, node);
-                    take(&mut self.learners, node);
-                    take(&mut self.learners_next, node);
+                MembershipChange::Remove(node) => {
+                    remove_node(&mut self.voters, node);
+                    remove_node(&mut self.learners, node);
+                    remove_node(&mut self.learners_next, node);
                     // Keep the replica id: the node may still be an outgoing voter, or rejoin
                     // later.
-                    self.settle_returned(node);
+                    self.clear_pending_promotion(node);
                 }
-                Change::Readmit(node, replica) => {
-                    let was = self.returned.iter().any(|old| old.node == node && old.voter);
-                    let voter = was || self.voters.contains(&node);
-                    take(&mut self.voters, node);
-                    add(&mut self.learners, node);
-                    self.returned.retain(|old| old.node != node);
-                    self.returned.push(Returned { node, replica, voter });
-                    self.returned.sort();
+                MembershipChange::Readmit(node, replica) => {
+                    let was_pending =
+                        self.readmitted.iter().any(|old| old.node == node && old.pending_promotion);
+                    let voter = was_pending || self.voters.contains(&node);
+                    remove_node(&mut self.voters, node);
+                    insert_sorted(&mut self.learners, node);
+                    self.readmitted.retain(|old| old.node != node);
+                    self.readmitted.push(ReadmittedReplica {
+                        node,
+                        replica,
+                        pending_promotion: voter,
+                    });
+                    self.readmitted.sort();
                 }
             }
         }
-        if self.voters.is_empty() { Err(Invalid::NoVoters) } else { Ok(()) }
+        if self.voters.is_empty() { Err(MembershipError::NoVoters) } else { Ok(()) }
     }
 
     /// Records the target and adds its new voters as learners. A quorum that depended on an
@@ -180,54 +188,54 @@ impl Membership {
     /// # Errors
     ///
     /// Fails if the membership is joint or `voters` is empty.
-    pub fn prepare(&self, voters: &[NodeId], learners: &[NodeId]) -> Result<Self, Invalid> {
+    pub fn prepare(&self, voters: &[NodeId], learners: &[NodeId]) -> Result<Self, MembershipError> {
         if self.is_joint() {
-            return Err(Invalid::Joint);
+            return Err(MembershipError::AlreadyJoint);
         }
-        let mut wanted = Wanted::default();
-        voters.iter().for_each(|node| add(&mut wanted.voters, *node));
-        learners.iter().for_each(|node| add(&mut wanted.learners, *node));
+        let mut target = TargetMembership::default();
+        voters.iter().for_each(|node| insert_sorted(&mut target.voters, *node));
+        learners.iter().for_each(|node| insert_sorted(&mut target.learners, *node));
         let mut next = self.clone();
-        for node in wanted.voters.iter().filter(|node| !self.voters.contains(node)) {
-            add(&mut next.learners, *node);
+        for node in target.voters.iter().filter(|node| !self.voters.contains(node)) {
+            insert_sorted(&mut next.learners, *node);
         }
-        next.wanted = Some(wanted);
-        if voters.is_empty() { Err(Invalid::NoVoters) } else { Ok(next) }
+        next.target = Some(target);
+        if voters.is_empty() { Err(MembershipError::NoVoters) } else { Ok(next) }
     }
 
     #[must_use]
-    pub fn awaits(&self, node: NodeId) -> bool {
-        let wanted = self.wanted.as_ref();
-        !self.voters.contains(&node) && wanted.is_some_and(|it| it.voters.contains(&node))
+    pub fn is_pending_voter(&self, node: NodeId) -> bool {
+        let target = self.target.as_ref();
+        !self.voters.contains(&node) && target.is_some_and(|it| it.voters.contains(&node))
     }
 
     /// Replaces the replica id of a voter that is only in the incoming half of a joint membership;
     /// otherwise `None`. Safe because every quorum also needs an outgoing majority, which excludes
     /// that node.
     #[must_use]
-    pub fn renamed(&self, node: NodeId, replica: ReplicaId) -> Option<Self> {
-        let fresh = self.voters.contains(&node) && !self.outgoing.contains(&node);
-        if !self.is_joint() || !fresh {
+    pub fn with_incoming_replica(&self, node: NodeId, replica: ReplicaId) -> Option<Self> {
+        let incoming_only = self.voters.contains(&node) && !self.outgoing.contains(&node);
+        if !self.is_joint() || !incoming_only {
             return None;
         }
         let mut next = self.clone();
-        next.returned.retain(|old| old.node != node);
-        next.returned.push(Returned { node, replica, voter: false });
-        next.returned.sort();
+        next.readmitted.retain(|old| old.node != node);
+        next.readmitted.push(ReadmittedReplica { node, replica, pending_promotion: false });
+        next.readmitted.sort();
         Some(next)
     }
 
     /// An explicit change overrides automatic promotion.
-    fn settle_returned(&mut self, node: NodeId) {
-        for returned in self.returned.iter_mut().filter(|returned| returned.node == node) {
-            returned.voter = false;
+    fn clear_pending_promotion(&mut self, node: NodeId) {
+        for readmitted in self.readmitted.iter_mut().filter(|readmitted| readmitted.node == node) {
+            readmitted.pending_promotion = false;
         }
     }
 
     #[must_use]
     pub fn replica_of(&self, node: NodeId) -> ReplicaId {
-        let returned = self.returned.iter().find(|returned| returned.node == node);
-        returned.map_or(ReplicaId::FIRST, |returned| returned.replica)
+        let readmitted = self.readmitted.iter().find(|readmitted| readmitted.node == node);
+        readmitted.map_or(ReplicaId::FIRST, |readmitted| readmitted.replica)
     }
 
     /// Applies a change that adds or removes at most one voter.
@@ -235,15 +243,15 @@ impl Membership {
     /// # Errors
     ///
     /// Fails if the membership is joint, several voters change, or none would remain.
-    pub fn simple(&self, changes: &[Change]) -> Result<Self, Invalid> {
+    pub fn simple_change(&self, changes: &[MembershipChange]) -> Result<Self, MembershipError> {
         if self.is_joint() {
-            return Err(Invalid::Joint);
+            return Err(MembershipError::AlreadyJoint);
         }
         let mut next = self.clone();
-        next.change(changes)?;
-        let gone = self.voters.iter().filter(|voter| !next.voters.contains(voter)).count();
-        let come = next.voters.iter().filter(|voter| !self.voters.contains(voter)).count();
-        if gone + come > 1 { Err(Invalid::TooMany) } else { Ok(next) }
+        next.apply_changes(changes)?;
+        let removed = self.voters.iter().filter(|voter| !next.voters.contains(voter)).count();
+        let added = next.voters.iter().filter(|voter| !self.voters.contains(voter)).count();
+        if removed + added > 1 { Err(MembershipError::RequiresJoint) } else { Ok(next) }
     }
 
     /// Applies a change of any size through joint consensus.
@@ -251,16 +259,20 @@ impl Membership {
     /// # Errors
     ///
     /// Fails if the membership is already joint or either half would be empty.
-    pub fn enter(&self, changes: &[Change], auto_leave: bool) -> Result<Self, Invalid> {
+    pub fn enter_joint(
+        &self,
+        changes: &[MembershipChange],
+        auto_leave: bool,
+    ) -> Result<Self, MembershipError> {
         if self.is_joint() {
-            return Err(Invalid::Joint);
+            return Err(MembershipError::AlreadyJoint);
         }
         if self.voters.is_empty() {
-            return Err(Invalid::NoVoters);
+            return Err(MembershipError::NoVoters);
         }
         let mut next = self.clone();
         next.outgoing.clone_from(&self.voters);
-        next.change(changes)?;
+        next.apply_changes(changes)?;
         next.auto_leave = auto_leave;
         Ok(next)
     }
@@ -270,13 +282,13 @@ impl Membership {
     /// # Errors
     ///
     /// Fails if the membership is not joint.
-    pub fn leave(&self) -> Result<Self, Invalid> {
+    pub fn leave_joint(&self) -> Result<Self, MembershipError> {
         if !self.is_joint() {
-            return Err(Invalid::NotJoint);
+            return Err(MembershipError::NotJoint);
         }
         let mut next = self.clone();
         for node in core::mem::take(&mut next.learners_next) {
-            add(&mut next.learners, node);
+            insert_sorted(&mut next.learners, node);
         }
         next.outgoing.clear();
         next.auto_leave = false;
@@ -285,26 +297,28 @@ impl Membership {
 
     /// The changes that lead from these members to those voters and learners.
     #[must_use]
-    pub fn changes_to(&self, voters: &[NodeId], learners: &[NodeId]) -> Vec<Change> {
+    pub fn changes_to(&self, voters: &[NodeId], learners: &[NodeId]) -> Vec<MembershipChange> {
         let mut changes = Vec::new();
         for node in self.voters.iter().chain(&self.learners) {
             if !voters.contains(node) && !learners.contains(node) {
-                changes.push(Change::Remove(*node));
+                changes.push(MembershipChange::Remove(*node));
             }
         }
-        let mut wanted: Vec<NodeId> = voters.to_vec();
-        wanted.sort();
-        for node in wanted {
+        let mut target: Vec<NodeId> = voters.to_vec();
+        target.sort();
+        for node in target {
             if !self.voters.contains(&node) {
-                changes.push(Change::Voter(node));
+                changes.push(MembershipChange::Voter(node));
             }
         }
         // A readmitted learner needs an explicit change to cancel its promotion.
-        let again =
-            |node: &NodeId| self.returned.iter().any(|back| back.node == *node && back.voter);
+        let pending_promotion = |node: &NodeId| {
+            self.readmitted.iter().any(|member| member.node == *node && member.pending_promotion)
+        };
         for node in learners {
-            if (!self.learners.contains(node) || again(node)) && !voters.contains(node) {
-                changes.push(Change::Learner(*node));
+            if (!self.learners.contains(node) || pending_promotion(node)) && !voters.contains(node)
+            {
+                changes.push(MembershipChange::Learner(*node));
             }
         }
         changes
@@ -316,30 +330,31 @@ mod tests {
     use super::*;
     use shardlab_base::Rng;
 
-    fn random_changes(rng: &mut Rng) -> Vec<Change> {
+    fn random_changes(rng: &mut Rng) -> Vec<MembershipChange> {
         let one = |rng: &mut Rng| {
             let node = NodeId(rng.below(6) as u32);
             match rng.below(3) {
-                0 => Change::Voter(node),
-                1 => Change::Learner(node),
-                _ => Change::Remove(node),
+                0 => MembershipChange::Voter(node),
+                1 => MembershipChange::Learner(node),
+                _ => MembershipChange::Remove(node),
             }
         };
         (0..=rng.below(4)).map(|_| one(rng)).collect()
     }
 
     #[test]
-    fn a_joint_change_ends_where_simple_steps_would() {
+    fn joint_change_equals_simple_changes() {
         let mut rng = Rng::derive(5, 6);
         let (mut done, mut refused) = (0, 0);
         for _ in 0..3_000 {
-            let start = Membership::of((0..=rng.below(4) as u32).map(NodeId));
+            let start = Membership::from_voters((0..=rng.below(4) as u32).map(NodeId));
             let changes = random_changes(&mut rng);
             let mut simple = Ok(start.clone());
             for change in &changes {
-                simple = simple.and_then(|members| members.simple(&[*change]));
+                simple = simple.and_then(|members| members.simple_change(&[*change]));
             }
-            let joint = start.enter(&changes, false).and_then(|members| members.leave());
+            let joint =
+                start.enter_joint(&changes, false).and_then(|members| members.leave_joint());
             // Simple steps may pass through a membership without voters, which is refused.
             if let (Ok(simple), Ok(joint)) = (simple, joint) {
                 assert_eq!(simple.voters, joint.voters, "{start:?} {changes:?}");
@@ -353,22 +368,22 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_voter_and_learner_at_once() {
+    fn voters_and_learners_are_disjoint() {
         let mut rng = Rng::derive(7, 8);
         for _ in 0..3_000 {
-            let mut members = Membership::of([NodeId(0), NodeId(1), NodeId(2)]);
+            let mut members = Membership::from_voters([NodeId(0), NodeId(1), NodeId(2)]);
             for _ in 0..6 {
                 let changes = random_changes(&mut rng);
                 let next = match rng.below(3) {
-                    0 => members.simple(&changes),
-                    1 => members.enter(&changes, rng.chance(500_000)),
-                    _ => members.leave(),
+                    0 => members.simple_change(&changes),
+                    1 => members.enter_joint(&changes, rng.bernoulli(500_000)),
+                    _ => members.leave_joint(),
                 };
                 let Ok(next) = next else { continue };
                 members = next;
                 assert!(!members.voters.is_empty());
                 for learner in &members.learners {
-                    assert!(!members.votes(*learner), "{members:?}");
+                    assert!(!members.is_voter(*learner), "{members:?}");
                 }
                 for next in &members.learners_next {
                     assert!(members.outgoing.contains(next), "{members:?}");
@@ -380,13 +395,13 @@ mod tests {
     }
 
     #[test]
-    fn changes_lead_where_they_should() {
+    fn changes_to_reaches_target() {
         let mut rng = Rng::derive(9, 10);
         for _ in 0..2_000 {
             let draw = |rng: &mut Rng| -> Vec<NodeId> {
-                (0..6).filter(|_| rng.chance(500_000)).map(NodeId).collect()
+                (0..6).filter(|_| rng.bernoulli(500_000)).map(NodeId).collect()
             };
-            let start = Membership::of(draw(&mut rng));
+            let start = Membership::from_voters(draw(&mut rng));
             let voters = draw(&mut rng);
             let mut learners = draw(&mut rng);
             learners.retain(|node| !voters.contains(node));
@@ -394,7 +409,7 @@ mod tests {
                 continue;
             }
             let changes = start.changes_to(&voters, &learners);
-            let joint = start.enter(&changes, true).and_then(|joint| joint.leave());
+            let joint = start.enter_joint(&changes, true).and_then(|joint| joint.leave_joint());
             let joint = joint.expect("there are voters before and after");
             assert_eq!((joint.voters, joint.learners), (voters, learners));
         }

@@ -3,16 +3,16 @@
 use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
 use super::membership::{Membership, ReplicaId};
+use super::message_kind::MessageKind;
 use super::node::Role;
-use super::subject::Subject;
-use crate::entry::Portable;
+use crate::entry::SerializablePayload;
 use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
-use shardlab_base::{Form, NodeId, Time};
+use shardlab_base::{MessageClass, NodeId, Time};
 
 #[derive(Clone, Debug, PartialEq, Hash, Serialize, Deserialize)]
-#[serde(bound = "P: Portable")]
+#[serde(bound = "P: SerializablePayload")]
 pub struct Message<P: Payload> {
     /// The sender's term, or the prospective term in a pre-vote.
     pub term: Term,
@@ -26,7 +26,7 @@ pub struct Message<P: Payload> {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(bound = "P: Portable")]
+#[serde(bound = "P: SerializablePayload")]
 #[repr(u32)]
 pub enum Body<P: Payload> {
     RequestVote {
@@ -64,7 +64,7 @@ pub enum Body<P: Payload> {
         acked: bool,
     },
     /// Tells a follower that it has lost entries that it acknowledged.
-    Forgotten,
+    DataLost,
     Heartbeat {
         /// The last committed entry that the follower has acknowledged. Includes the term because
         /// its disk may have lied.
@@ -73,7 +73,7 @@ pub enum Body<P: Payload> {
         round: u64,
         /// A follower that has `commit` is up to date as of this time on the leader's clock. Zero
         /// if unknown.
-        stamp: Time,
+        timestamp: Time,
     },
     HeartbeatReply {
         round: u64,
@@ -81,19 +81,19 @@ pub enum Body<P: Payload> {
     /// One chunk of a snapshot.
     InstallSnapshot {
         /// The snapshot's last included entry.
-        mark: EntryId,
+        last_included: EntryId,
         offset: u64,
         bytes: u64,
         /// The snapshot itself, attached to the final chunk.
-        whole: Option<Rc<Snapshot<P>>>,
+        snapshot: Option<Rc<Snapshot<P>>>,
     },
-    SnapshotTaken {
+    SnapshotAck {
         /// The snapshot's last included index.
         index: Index,
         /// Bytes received so far.
         offset: u64,
         /// Offset of the acknowledged chunk; identifies replies to delayed duplicates.
-        piece: u64,
+        chunk_offset: u64,
     },
     /// Tells the target of a leadership transfer to start an election.
     TimeoutNow,
@@ -115,17 +115,17 @@ tagged!(Body<P> where P: Payload {
     2 Append { prev, entries, commit, acked },
     3 Appended { upto },
     4 Rejected { prev, hint, acked },
-    5 Forgotten,
-    6 Heartbeat { commit, round, stamp },
+    5 DataLost,
+    6 Heartbeat { commit, round, timestamp },
     7 HeartbeatReply { round },
-    8 InstallSnapshot { mark, offset, bytes, whole },
-    9 SnapshotTaken { index, offset, piece },
+    8 InstallSnapshot { last_included, offset, bytes, snapshot },
+    9 SnapshotAck { index, offset, chunk_offset },
     10 TimeoutNow,
     11 ReadIndex { id },
     12 ReadIndexReply { id, index },
 });
 
-const HEADER: u64 = 32;
+const HEADER_BYTES: u64 = 32;
 
 impl<P: Payload> Message<P> {
     #[must_use]
@@ -139,11 +139,11 @@ impl<P: Payload> Message<P> {
     /// Simulated size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        HEADER + self.carries()
+        HEADER_BYTES + self.payload_bytes()
     }
 
     #[must_use]
-    pub fn carries(&self) -> u64 {
+    pub fn payload_bytes(&self) -> u64 {
         match &self.body {
             Body::Append { entries, .. } => entries.iter().map(Entry::bytes).sum(),
             Body::InstallSnapshot { bytes, .. } => *bytes,
@@ -153,13 +153,13 @@ impl<P: Payload> Message<P> {
 
     #[must_use]
     pub fn kind(&self) -> &'static str {
-        Subject::of(&self.body).word()
+        MessageKind::of(&self.body).label()
     }
 
     /// How the UI draws the message.
     #[must_use]
-    pub fn form(&self) -> Form {
-        Subject::of(&self.body).form()
+    pub fn form(&self) -> MessageClass {
+        MessageKind::of(&self.body).form()
     }
 }
 
@@ -167,7 +167,7 @@ impl<P: Payload> Message<P> {
 pub enum Timer {
     Election,
     Heartbeat,
-    Quorum,
+    CheckQuorum,
     /// Leadership transfer timeout.
     Transfer,
     /// The write with this sequence number is durable.
@@ -177,14 +177,14 @@ pub enum Timer {
 tagged!(Timer {
     0 Election,
     1 Heartbeat,
-    2 Quorum,
+    2 CheckQuorum,
     3 Transfer,
     4 Stored(a),
 });
 
 /// Why a request was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum RaftError {
     /// Carries the leader, if known.
     NotLeader(Option<NodeId>),
     Transferring,
@@ -192,12 +192,12 @@ pub enum Refusal {
     Full,
     /// A membership change is pending, or the leader has not yet committed in its term.
     Busy,
-    Members(super::membership::Invalid),
+    Members(super::membership::MembershipError),
     /// The transfer target cannot become leader.
     NotVoter,
 }
 
-tagged!(Refusal {
+tagged!(RaftError {
     0 NotLeader(a),
     1 Transferring,
     2 Full,
@@ -208,9 +208,9 @@ tagged!(Refusal {
 
 /// Trace events of a node.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Note<P: Payload> {
+pub enum RaftEvent<P: Payload> {
     /// The role or the term changed.
-    Became {
+    RoleChanged {
         role: Role,
         term: Term,
         last: EntryId,
@@ -235,7 +235,7 @@ pub enum Note<P: Payload> {
     },
     Compacted {
         /// The snapshot's last included entry.
-        mark: EntryId,
+        last_included: EntryId,
         bytes: u64,
     },
     /// The node lost acknowledged data and is excluded from quorums until readmitted.
@@ -245,14 +245,14 @@ pub enum Note<P: Payload> {
         /// The last surviving entry.
         last: EntryId,
     },
-    Forgot {
+    FollowerLostData {
         node: NodeId,
         /// The follower's match index before the loss.
         upto: Index,
     },
-    Installed {
+    SnapshotInstalled {
         /// The snapshot's last included entry.
-        mark: EntryId,
+        last_included: EntryId,
         digest: u64,
     },
     /// A membership took effect at `index`.
@@ -263,37 +263,37 @@ pub enum Note<P: Payload> {
     Transferring {
         to: NodeId,
     },
-    TransferEnded,
+    TransferAborted,
     QuorumLost {
         term: Term,
     },
     SnapshotSent {
         to: NodeId,
         /// The snapshot's last included entry.
-        mark: EntryId,
+        last_included: EntryId,
         bytes: u64,
     },
     /// The leader's log conflicts with a committed entry; the node halts.
-    AtOdds {
+    CommitConflict {
         /// The last matching index.
         after: Index,
     },
 }
 
-tagged!(Note<P> where P: Payload {
-    0 Became { role, term, last },
+tagged!(RaftEvent<P> where P: Payload {
+    0 RoleChanged { role, term, last },
     1 Voted { to, term, replica },
     2 Appended { after, entries },
     3 Truncated { after },
     4 Committed { upto, counted },
-    5 Compacted { mark, bytes },
+    5 Compacted { last_included, bytes },
     6 DiskLost { replica, last },
-    7 Forgot { node, upto },
-    8 Installed { mark, digest },
+    7 FollowerLostData { node, upto },
+    8 SnapshotInstalled { last_included, digest },
     9 Members { index, members },
     10 Transferring { to },
-    11 TransferEnded,
+    11 TransferAborted,
     12 QuorumLost { term },
-    13 SnapshotSent { to, mark, bytes },
-    14 AtOdds { after },
+    13 SnapshotSent { to, last_included, bytes },
+    14 CommitConflict { after },
 });

@@ -1,8 +1,8 @@
 //! Raft node state and message dispatch.
 
-mod known;
+mod accessors;
+mod persistence;
 mod role;
-mod saving;
 
 use super::bug::Bug;
 use super::config::Config;
@@ -11,17 +11,17 @@ use super::entry::{Entry, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
 use super::log::Log;
 use super::membership::{Membership, ReplicaId};
-use super::message::{Body, Message, Note, Refusal, Timer};
+use super::message::{Body, Message, RaftError, RaftEvent, Timer};
 use super::progress::Progress;
 use super::quorum;
 use super::read::PendingReads;
-use super::snapshot::Incoming;
+use super::snapshot::IncomingSnapshot;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-pub(super) use saving::Disk;
-use shardlab_base::machine::Turn;
-use shardlab_base::{NodeId, Span, Time};
+pub(super) use persistence::WriteState;
+use shardlab_base::machine::Context;
+use shardlab_base::{Duration, NodeId, Time};
 use smallvec::SmallVec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
@@ -35,7 +35,7 @@ pub enum Role {
 
 impl Role {
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Follower => "follower",
             Self::PreCandidate => "pre-candidate",
@@ -57,87 +57,88 @@ pub struct Node<P: Payload> {
     pub(super) leader: Option<NodeId>,
     pub(super) config: Rc<Config>,
     /// On the local clock.
-    pub(super) heard_at: Option<Time>,
+    pub(super) last_leader_contact: Option<Time>,
     /// Start and duration of the current election timeout.
-    pub(super) waits: (Time, Span),
+    pub(super) election_timer: (Time, Duration),
     /// Time on the leader's clock as of which this node has every committed entry.
-    pub(super) fresh: Option<Time>,
+    pub(super) safe_time: Option<Time>,
     pub(super) commit: Index,
     pub(super) applied: Index,
     pub(super) installed: Option<Rc<Snapshot<P>>>,
     /// Memberships by log index, oldest first. The last one is in effect.
     pub(super) memberships: SmallVec<[(Index, Rc<Membership>); 1]>,
     pub(super) log: Log<P>,
-    pub(super) disk: Disk<P>,
-    pub(super) leading: LeaderState<P>,
-    pub(super) reading: PendingReads,
+    pub(super) write_state: WriteState<P>,
+    pub(super) leader_state: LeaderState<P>,
+    pub(super) reads: PendingReads,
     pub(super) vote: Option<NodeId>,
     pub(super) snapshot: Option<Rc<Snapshot<P>>>,
     pub(super) votes: Vec<(NodeId, bool)>,
-    pub(super) incoming: Option<Incoming>,
+    pub(super) incoming_snapshot: Option<IncomingSnapshot>,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState<P: Payload> {
     pub progress: Vec<(NodeId, Progress<P>)>,
-    pub stored: Index,
-    pub start: Index,
-    pub uncommitted: u64,
+    pub durable_index: Index,
+    pub term_start_index: Index,
+    pub uncommitted_bytes: u64,
     /// Unconfirmed heartbeat rounds and their send times.
-    pub rounds: VecDeque<(u64, Time)>,
+    pub pending_rounds: VecDeque<(u64, Time)>,
     pub round: u64,
     pub lease_until: Option<Time>,
     /// Send time of the latest round acknowledged by a quorum.
-    pub led_at: Option<Time>,
+    pub confirmed_at: Option<Time>,
     /// Set once `TimeoutNow` is sent; leases are unsafe for the rest of the term.
-    pub lease_void: bool,
+    pub lease_revoked: bool,
     /// The transfer target, and whether it was sent `TimeoutNow`.
     pub transfer: Option<(NodeId, bool)>,
     /// The last batch sent, reused for followers at the same index.
-    pub slice: Option<(Index, Rc<[Entry<P>]>)>,
+    pub cached_batch: Option<(Index, Rc<[Entry<P>]>)>,
 }
 
 impl<P: Payload> Default for LeaderState<P> {
     fn default() -> Self {
         Self {
             progress: Vec::new(),
-            stored: Index(0),
-            start: Index(0),
-            uncommitted: 0,
-            rounds: VecDeque::new(),
+            durable_index: Index(0),
+            term_start_index: Index(0),
+            uncommitted_bytes: 0,
+            pending_rounds: VecDeque::new(),
             round: 0,
             lease_until: None,
-            led_at: None,
-            lease_void: false,
+            confirmed_at: None,
+            lease_revoked: false,
             transfer: None,
-            slice: None,
+            cached_batch: None,
         }
     }
 }
 
-pub(super) type NodeTurn<'a, P> = Turn<'a, Node<P>>;
+pub(super) type NodeContext<'a, P> = Context<'a, Node<P>>;
 
 impl<P: Payload> Node<P> {
     /// Recovers from `durable` and starts as a follower.
-    pub fn start(config: &Rc<Config>, durable: &Durable<P>, turn: &mut NodeTurn<'_, P>) -> Self {
-        let Recovered { mut durable, mut lost, changed } = durable.recover();
+    pub fn start(config: &Rc<Config>, durable: &Durable<P>, ctx: &mut NodeContext<'_, P>) -> Self {
+        let Recovered { mut durable, mut data_lost, needs_rewrite } = durable.recover();
         if config.bugs.has(Bug::Amnesia) {
-            lost = false;
+            data_lost = false;
         }
-        let known = durable.replica.unwrap_or(ReplicaId::FIRST);
-        let replica = if lost { super::readmit::another(known, turn.rng) } else { known };
-        let renamed = durable.replica.replace(replica) != Some(replica);
+        let stored_id = durable.replica.unwrap_or(ReplicaId::FIRST);
+        let replica =
+            if data_lost { super::readmit::new_replica_id(stored_id, ctx.rng) } else { stored_id };
+        let id_changed = durable.replica.replace(replica) != Some(replica);
         let base = match &durable.snapshot {
-            Some(snapshot) => (snapshot.mark.index, snapshot.members.clone()),
+            Some(snapshot) => (snapshot.last_included.index, snapshot.members.clone()),
             None => (Index(0), config.members.clone()),
         };
         let log = durable.log.clone();
         let mut node = Self {
-            id: turn.id,
+            id: ctx.id,
             replica,
             config: config.clone(),
-            term: durable.hard.term,
-            vote: durable.hard.vote,
+            term: durable.hard_state.term,
+            vote: durable.hard_state.vote,
             role: Role::Follower,
             leader: None,
             log,
@@ -146,35 +147,40 @@ impl<P: Payload> Node<P> {
             commit: base.0,
             applied: base.0,
             votes: Vec::new(),
-            heard_at: None,
-            waits: (turn.now, Span::ZERO),
-            disk: Disk::default(),
-            leading: LeaderState::default(),
-            incoming: None,
+            last_leader_contact: None,
+            election_timer: (ctx.now, Duration::ZERO),
+            write_state: WriteState::default(),
+            leader_state: LeaderState::default(),
+            incoming_snapshot: None,
             installed: durable.snapshot.clone(),
-            reading: PendingReads::new(turn.rng),
-            fresh: None,
+            reads: PendingReads::new(ctx.rng),
+            safe_time: None,
         };
-        let changes: Vec<_> = node.log.from(base.0.next()).filter_map(membership_at).collect();
+        let changes: Vec<_> = node.log.iter_from(base.0.next()).filter_map(membership_at).collect();
         node.memberships.extend(changes);
         // A lease granted before the crash may still be valid.
-        node.heard_at = (config.lease.is_some() && node.term > Term(0)).then_some(turn.now);
-        node.wait_again(turn);
-        turn.note(Note::Became { role: node.role, term: node.term, last: node.log.last() });
-        if lost {
-            turn.note(Note::DiskLost { replica, last: node.log.last() });
+        node.last_leader_contact =
+            (config.lease.is_some() && node.term > Term(0)).then_some(ctx.now);
+        node.reset_election_timer(ctx);
+        ctx.trace(RaftEvent::RoleChanged {
+            role: node.role,
+            term: node.term,
+            last: node.log.last(),
+        });
+        if data_lost {
+            ctx.trace(RaftEvent::DiskLost { replica, last: node.log.last() });
         }
-        if changed || renamed {
+        if needs_rewrite || id_changed {
             // Persist the recovered state before any other write.
-            node.seal(Write::Reset(Rc::new(durable)));
-            node.finish(turn);
+            node.save_with_barrier(Write::Reset(Rc::new(durable)));
+            node.flush(ctx);
         }
         node
     }
 
     /// Whether committed entries or a snapshot are waiting to be applied.
     #[must_use]
-    pub fn has_committed(&self) -> bool {
+    pub fn has_unapplied(&self) -> bool {
         self.applied < self.commit || self.installed.is_some()
     }
 
@@ -195,125 +201,136 @@ impl<P: Payload> Node<P> {
     }
 
     /// Pops a completed read: its id and read index.
-    pub fn next_read(&mut self) -> Option<(u64, Result<Index, Refusal>)> {
-        self.reading.answers.pop_front()
+    pub fn next_read(&mut self) -> Option<(u64, Result<Index, RaftError>)> {
+        self.reads.completed.pop_front()
     }
 
     /// Compacts the log: replaces the entries up to `upto` with a snapshot of the applied state.
-    pub fn compact(&mut self, upto: Index, state: P::State, turn: &mut NodeTurn<'_, P>) {
+    pub fn compact(&mut self, upto: Index, state: P::State, ctx: &mut NodeContext<'_, P>) {
         let upto = upto.min(self.applied);
         let Some(term) = self.log.term(upto).filter(|_| upto > self.log.base().index) else {
             return;
         };
-        let mark = EntryId::new(upto, term);
-        let members = match self.makes(Bug::ForgetMembers) {
+        let entry_id = EntryId::new(upto, term);
+        let members = match self.has_bug(Bug::ForgetMembers) {
             true => self.config.members.clone(),
             false => self.members_at(upto),
         };
-        let snapshot = Rc::new(Snapshot::new(mark, members, state));
+        let snapshot = Rc::new(Snapshot::new(entry_id, members, state));
         // Retain some entries for slow followers.
-        let cut = Index(upto.0.saturating_sub(self.config.kept)).max(self.log.base().index);
-        turn.note(Note::Compacted { mark, bytes: snapshot.bytes() });
-        self.log.compact(cut);
-        for (_, progress) in &mut self.leading.progress {
-            progress.catches_up = false;
+        let new_base =
+            Index(upto.0.saturating_sub(self.config.retained_entries)).max(self.log.base().index);
+        ctx.trace(RaftEvent::Compacted { last_included: entry_id, bytes: snapshot.bytes() });
+        self.log.compact(new_base);
+        for (_, progress) in &mut self.leader_state.progress {
+            progress.catching_up = false;
         }
-        self.forget_memberships(cut);
+        self.compact_memberships(new_base);
         self.snapshot = Some(snapshot.clone());
-        self.save(Write::Compact(snapshot, cut));
-        self.finish(turn);
+        self.save(Write::Compact(snapshot, new_base));
+        self.flush(ctx);
     }
 
     /// Drops the memberships superseded as of `upto`.
-    pub(super) fn forget_memberships(&mut self, upto: Index) {
-        let kept = self.memberships.partition_point(|(from, _)| *from <= upto).saturating_sub(1);
-        self.memberships.drain(..kept);
+    pub(super) fn compact_memberships(&mut self, upto: Index) {
+        let first_retained =
+            self.memberships.partition_point(|(from, _)| *from <= upto).saturating_sub(1);
+        self.memberships.drain(..first_retained);
     }
 
-    pub fn receive(&mut self, from: NodeId, message: &Message<P>, turn: &mut NodeTurn<'_, P>) {
+    pub fn receive(&mut self, from: NodeId, message: &Message<P>, ctx: &mut NodeContext<'_, P>) {
         let Message { term, replica, to, ref body } = *message;
-        let known = self.is_from_known(from, replica, body);
+        let from_current = self.is_from_current_replica(from, replica, body);
         // Adopt a higher term even from an unknown replica, which would otherwise reject this
         // leader forever.
         if term > self.term {
-            if !self.meet_newer(from, term, body, turn) {
+            if !self.on_higher_term(from, term, body, ctx) {
                 return;
             }
-        } else if term < self.term && !self.meet_older(from, body, turn) {
+        } else if term < self.term && !self.on_stale_term(from, body, ctx) {
             return;
         }
-        let meant = to == self.replica;
+        let addressed_to_self = to == self.replica;
         match *body {
-            _ if !known => {}
+            _ if !from_current => {}
             // Never vote on behalf of a previous replica id.
-            Body::RequestVote { pre, .. } if !meant => {
-                self.say(from, Body::Vote { pre, granted: false }, turn);
+            Body::RequestVote { pre, .. } if !addressed_to_self => {
+                self.send(from, Body::Vote { pre, granted: false }, ctx);
             }
             Body::RequestVote { pre, last, forced } => {
-                self.on_request_vote(from, term, pre, last, forced, turn);
+                self.on_request_vote(from, term, pre, last, forced, ctx);
             }
-            Body::Vote { pre, granted } => self.on_vote(from, pre, granted, turn),
-            Body::Append { .. } | Body::InstallSnapshot { .. } if !meant => self.follow(from, turn),
-            Body::Heartbeat { round, .. } if !meant => {
-                self.follow(from, turn);
-                self.answer_beat(from, round, turn);
+            Body::Vote { pre, granted } => self.on_vote(from, pre, granted, ctx),
+            Body::Append { .. } | Body::InstallSnapshot { .. } if !addressed_to_self => {
+                self.on_leader_contact(from, ctx)
             }
-            Body::Forgotten | Body::TimeoutNow if !meant => {}
+            Body::Heartbeat { round, .. } if !addressed_to_self => {
+                self.on_leader_contact(from, ctx);
+                self.reply_to_heartbeat(from, round, ctx);
+            }
+            Body::DataLost | Body::TimeoutNow if !addressed_to_self => {}
             Body::Append { prev, ref entries, commit, acked } => {
-                self.follow(from, turn);
-                self.on_append(from, prev, entries, commit, acked, turn);
+                self.on_leader_contact(from, ctx);
+                self.on_append(from, prev, entries, commit, acked, ctx);
             }
-            Body::Heartbeat { commit, round, stamp } => {
-                self.follow(from, turn);
-                self.on_heartbeat(from, commit, round, stamp, turn);
+            Body::Heartbeat { commit, round, timestamp: stamp } => {
+                self.on_leader_contact(from, ctx);
+                self.on_heartbeat(from, commit, round, stamp, ctx);
             }
-            Body::InstallSnapshot { mark, offset, bytes, ref whole } => {
-                self.follow(from, turn);
-                self.on_piece(from, mark, offset, bytes, whole.clone(), turn);
+            Body::InstallSnapshot {
+                last_included: entry_id,
+                offset,
+                bytes,
+                snapshot: ref whole,
+            } => {
+                self.on_leader_contact(from, ctx);
+                self.on_snapshot_chunk(from, entry_id, offset, bytes, whole.clone(), ctx);
             }
-            Body::Appended { upto } => self.on_appended(from, upto, turn),
-            Body::Rejected { prev, hint, acked } => self.on_rejected(from, prev, hint, acked, turn),
-            Body::Forgotten => self.on_forgotten(from, turn),
-            Body::HeartbeatReply { round } => self.on_alive(from, replica, round, turn),
-            Body::SnapshotTaken { index, offset, piece } => {
-                self.on_taken(from, index, offset, piece, turn);
+            Body::Appended { upto } => self.on_appended(from, upto, ctx),
+            Body::Rejected { prev, hint, acked } => self.on_rejected(from, prev, hint, acked, ctx),
+            Body::DataLost => self.on_data_lost(from, ctx),
+            Body::HeartbeatReply { round } => self.on_heartbeat_reply(from, replica, round, ctx),
+            Body::SnapshotAck { index, offset, chunk_offset: piece } => {
+                self.on_snapshot_ack(from, index, offset, piece, ctx);
             }
-            Body::TimeoutNow => self.on_timeout_now(turn),
-            Body::ReadIndex { id } => self.on_read_index(from, id, turn),
+            Body::TimeoutNow => self.on_timeout_now(ctx),
+            Body::ReadIndex { id } => self.on_read_index(from, id, ctx),
             Body::ReadIndexReply { id, index } => self.on_read_index_reply(id, index),
         }
-        self.finish(turn);
+        self.flush(ctx);
     }
 
-    pub fn ring(&mut self, timer: Timer, turn: &mut NodeTurn<'_, P>) {
+    pub fn on_timer(&mut self, timer: Timer, ctx: &mut NodeContext<'_, P>) {
         match timer {
-            Timer::Election => self.on_election(turn),
-            Timer::Heartbeat => self.on_beat(turn),
-            Timer::Quorum => self.on_quorum(turn),
-            Timer::Transfer => self.end_transfer(turn),
-            Timer::Stored(number) => self.stored(number, turn),
+            Timer::Election => self.on_election_timeout(ctx),
+            Timer::Heartbeat => self.on_heartbeat_timer(ctx),
+            Timer::CheckQuorum => self.check_quorum(ctx),
+            Timer::Transfer => self.abort_transfer(ctx),
+            Timer::Stored(write_seq) => self.on_write_completed(write_seq, ctx),
         }
-        self.finish(turn);
+        self.flush(ctx);
     }
 
     /// Returns whether to process the message further.
     #[cold]
-    fn meet_newer(
+    fn on_higher_term(
         &mut self,
         from: NodeId,
         term: Term,
         body: &Body<P>,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) -> bool {
         match body {
-            Body::RequestVote { forced, .. } if !*forced && self.hears_leader(turn.now) => false,
+            Body::RequestVote { forced, .. } if !*forced && self.has_active_leader(ctx.now) => {
+                false
+            }
             Body::RequestVote { pre: true, .. } | Body::Vote { pre: true, granted: true } => true,
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
-                self.become_follower(term, Some(from), turn);
+                self.become_follower(term, Some(from), ctx);
                 true
             }
             _ => {
-                self.become_follower(term, None, turn);
+                self.become_follower(term, None, ctx);
                 true
             }
         }
@@ -321,19 +338,24 @@ impl<P: Payload> Node<P> {
 
     /// Returns whether to process the message further.
     #[cold]
-    fn meet_older(&mut self, from: NodeId, body: &Body<P>, turn: &mut NodeTurn<'_, P>) -> bool {
+    fn on_stale_term(
+        &mut self,
+        from: NodeId,
+        body: &Body<P>,
+        ctx: &mut NodeContext<'_, P>,
+    ) -> bool {
         match body {
-            Body::Append { .. } if self.makes(Bug::StaleAppend) && self.role != Role::Leader => {
+            Body::Append { .. } if self.has_bug(Bug::StaleAppend) && self.role != Role::Leader => {
                 true
             }
             // Reply so that a stale leader or candidate learns the current term.
             Body::Append { .. } | Body::Heartbeat { .. } | Body::InstallSnapshot { .. } => {
                 let hint = self.log.last();
-                self.say(from, Body::Rejected { prev: Index(u64::MAX), hint, acked: false }, turn);
+                self.send(from, Body::Rejected { prev: Index(u64::MAX), hint, acked: false }, ctx);
                 false
             }
             Body::RequestVote { pre, .. } => {
-                self.say(from, Body::Vote { pre: *pre, granted: false }, turn);
+                self.send(from, Body::Vote { pre: *pre, granted: false }, ctx);
                 false
             }
             _ => false,
@@ -341,54 +363,57 @@ impl<P: Payload> Node<P> {
     }
 
     /// Whether leader stickiness currently forbids voting (dissertation §4.2.3).
-    pub(super) fn hears_leader(&self, now: Time) -> bool {
+    pub(super) fn has_active_leader(&self, now: Time) -> bool {
         if !self.config.check_quorum {
             return false;
         }
         // A leader counts as active until check-quorum deposes it.
         self.role == Role::Leader
-            || self.heard_at.is_some_and(|heard| now.since(heard) < self.config.election.0)
+            || self
+                .last_leader_contact
+                .is_some_and(|heard| now.since(heard) < self.config.election_timeout.0)
     }
 
-    pub(super) fn take_entries(&mut self, entries: &Rc<[Entry<P>]>) {
+    pub(super) fn append_in_memory(&mut self, entries: &Rc<[Entry<P>]>) {
         let before = self.log.last().index;
         self.log.append(entries);
-        if entries.iter().any(|entry| matches!(entry.what, super::entry::What::Members(_))) {
-            let changes: Vec<_> = self.log.from(before.next()).filter_map(membership_at).collect();
+        if entries.iter().any(|entry| matches!(entry.data, super::entry::EntryData::Members(_))) {
+            let changes: Vec<_> =
+                self.log.iter_from(before.next()).filter_map(membership_at).collect();
             self.memberships.extend(changes);
         }
     }
 
-    pub(super) fn truncate(&mut self, after: Index, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn truncate(&mut self, after: Index, ctx: &mut NodeContext<'_, P>) {
         if self.log.last().index <= after {
             return;
         }
         self.log.truncate(after);
-        self.leading.stored = self.leading.stored.min(after);
+        self.leader_state.durable_index = self.leader_state.durable_index.min(after);
         // In-flight writes of truncated entries must not count as durable, even if the same entries
         // are appended again.
-        self.disk.appends.retain(|(_, mark)| mark.index <= after);
-        while self.memberships.len() > 1 && self.members_since() > after {
+        self.write_state.appends.retain(|(_, entry_id)| entry_id.index <= after);
+        while self.memberships.len() > 1 && self.membership_index() > after {
             self.memberships.pop();
         }
-        turn.note(Note::Truncated { after });
+        ctx.trace(RaftEvent::Truncated { after });
     }
 
-    pub(super) fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> quorum::Tally {
+    pub(super) fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> quorum::VoteResult {
         let members = self.members();
         quorum::joint_tally(&members.voters, &members.outgoing, vote)
     }
 
-    pub(super) fn must_lead(&self) -> Result<(), Refusal> {
-        if self.role == Role::Leader { Ok(()) } else { Err(Refusal::NotLeader(self.leader)) }
+    pub(super) fn ensure_leader(&self) -> Result<(), RaftError> {
+        if self.role == Role::Leader { Ok(()) } else { Err(RaftError::NotLeader(self.leader)) }
     }
 }
 
 fn membership_at<P: Payload>(
     (index, entry): (Index, &Entry<P>),
 ) -> Option<(Index, Rc<Membership>)> {
-    match &entry.what {
-        super::entry::What::Members(members) => Some((index, members.clone())),
-        super::entry::What::Nothing | super::entry::What::Command(_) => None,
+    match &entry.data {
+        super::entry::EntryData::Members(members) => Some((index, members.clone())),
+        super::entry::EntryData::Noop | super::entry::EntryData::Command(_) => None,
     }
 }

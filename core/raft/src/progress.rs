@@ -5,14 +5,14 @@ use super::entry_id::Index;
 use super::membership::ReplicaId;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
-use shardlab_base::{Span, Time};
+use shardlab_base::{Duration, Time};
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Stage<P: Payload> {
+pub enum ProgressState<P: Payload> {
     /// The match point is unknown: one append at a time.
     Probe {
         /// A probe is in flight.
-        waits: bool,
+        paused: bool,
     },
     /// Appends are pipelined.
     Replicate,
@@ -32,31 +32,31 @@ pub struct Progress<P: Payload> {
     pub matched: Index,
     /// The paper's `nextIndex`.
     pub next: Index,
-    pub stage: Stage<P>,
+    pub state: ProgressState<P>,
     /// Responded since the last quorum check.
     pub active: bool,
     /// On the leader's clock.
-    pub heard_at: Option<Time>,
+    pub last_contact: Option<Time>,
     /// Target index and start time.
-    lap: Option<(Index, Time)>,
+    catch_up_round: Option<(Index, Time)>,
     /// The last catch-up round finished within an election timeout.
-    in_time: bool,
+    last_round_in_time: bool,
     /// The last heartbeat round acknowledged.
     pub round: u64,
-    pub told: Index,
+    pub sent_commit: Index,
     pub replica: ReplicaId,
     /// The leader's heartbeat round when `replica` was first seen.
     pub since_round: u64,
     /// The replica lost acknowledged entries. Replication pauses until a new replica id responds.
-    pub forgot: bool,
+    pub data_lost: bool,
     /// A snapshot was sent since the last compaction.
-    pub(super) catches_up: bool,
-    flights: VecDeque<(Index, u64)>,
-    flight_bytes: u64,
+    pub(super) catching_up: bool,
+    inflight: VecDeque<(Index, u64)>,
+    inflight_bytes: u64,
 }
 
 /// In entries.
-const NEAR: u64 = 64;
+const MAX_CAUGHT_UP_LAG: u64 = 64;
 
 impl<P: Payload> Progress<P> {
     #[must_use]
@@ -64,162 +64,166 @@ impl<P: Payload> Progress<P> {
         Self {
             matched: Index(0),
             next,
-            stage: Stage::Probe { waits: false },
+            state: ProgressState::Probe { paused: false },
             active: false,
-            heard_at: None,
-            lap: None,
-            in_time: false,
+            last_contact: None,
+            catch_up_round: None,
+            last_round_in_time: false,
             round: 0,
-            told: Index(0),
+            sent_commit: Index(0),
             replica,
             since_round: 0,
-            forgot: false,
-            catches_up: false,
-            flights: VecDeque::new(),
-            flight_bytes: 0,
+            data_lost: false,
+            catching_up: false,
+            inflight: VecDeque::new(),
+            inflight_bytes: 0,
         }
     }
 
-    pub fn begin_again(&mut self, replica: ReplicaId, next: Index, round: u64) {
+    pub fn reset_for_replica(&mut self, replica: ReplicaId, next: Index, round: u64) {
         *self = Self { since_round: round, active: true, ..Self::new(replica, next) };
     }
 
-    pub fn is_there(&mut self, now: Time) {
+    pub fn record_contact(&mut self, now: Time) {
         self.active = true;
-        self.heard_at = Some(now);
+        self.last_contact = Some(now);
     }
 
     /// Tracks catch-up rounds (dissertation §4.2.1). A round ends when the follower has everything
     /// that the log held at its start.
-    pub fn run(&mut self, last: Index, now: Time, timeout: Span) {
-        if self.lap.is_none_or(|(end, _)| self.matched >= end) {
-            self.in_time = self.lap.is_some_and(|(_, since)| now.since(since) <= timeout);
-            self.lap = Some((last, now));
+    pub fn update_catch_up(&mut self, last: Index, now: Time, timeout: Duration) {
+        if self.catch_up_round.is_none_or(|(end, _)| self.matched >= end) {
+            self.last_round_in_time =
+                self.catch_up_round.is_some_and(|(_, since)| now.since(since) <= timeout);
+            self.catch_up_round = Some((last, now));
         }
     }
 
     /// Whether promotion would not stall commits: the follower is responsive, and either lags by
     /// few entries or finishes catch-up rounds within `timeout`.
     #[must_use]
-    pub fn keeps_up(&self, commit: Index, now: Time, timeout: Span) -> bool {
-        let lately = |moment: Option<Time>| moment.is_some_and(|it| now.since(it) <= timeout);
-        let runs = self.in_time && lately(self.lap.map(|(_, since)| since));
-        let near = self.matched > Index(0) && self.matched.0 + NEAR >= commit.0;
-        !self.forgot && lately(self.heard_at) && (near || runs)
+    pub fn is_caught_up(&self, commit: Index, now: Time, timeout: Duration) -> bool {
+        let is_recent = |time: Option<Time>| time.is_some_and(|it| now.since(it) <= timeout);
+        let keeping_pace =
+            self.last_round_in_time && is_recent(self.catch_up_round.map(|(_, since)| since));
+        let near = self.matched > Index(0) && self.matched.0 + MAX_CAUGHT_UP_LAG >= commit.0;
+        !self.data_lost && is_recent(self.last_contact) && (near || keeping_pace)
     }
 
-    pub fn forget(&mut self) {
+    pub fn mark_data_lost(&mut self) {
         let (replica, next, round) = (self.replica, self.next, self.since_round);
-        *self = Self { forgot: true, since_round: round, ..Self::new(replica, next) };
+        *self = Self { data_lost: true, since_round: round, ..Self::new(replica, next) };
     }
 
     #[must_use]
-    pub fn flights(&self) -> usize {
-        self.flights.len()
+    pub fn inflight_count(&self) -> usize {
+        self.inflight.len()
     }
 
     #[must_use]
-    pub fn is_full(&self, window: u32, window_bytes: u64) -> bool {
-        match self.stage {
-            Stage::Probe { waits } => waits || self.forgot,
-            Stage::Replicate => {
-                self.flights.len() >= window as usize || self.flight_bytes >= window_bytes
+    pub fn is_paused(&self, max_appends: u32, max_bytes: u64) -> bool {
+        match self.state {
+            ProgressState::Probe { paused } => paused || self.data_lost,
+            ProgressState::Replicate => {
+                self.inflight.len() >= max_appends as usize || self.inflight_bytes >= max_bytes
             }
-            Stage::Snapshot { .. } => true,
+            ProgressState::Snapshot { .. } => true,
         }
     }
 
-    pub fn sent(&mut self, upto: Index, bytes: u64) {
-        match &mut self.stage {
-            Stage::Probe { waits } => *waits = true,
-            Stage::Replicate => {
+    pub fn on_append_sent(&mut self, upto: Index, bytes: u64) {
+        match &mut self.state {
+            ProgressState::Probe { paused } => *paused = true,
+            ProgressState::Replicate => {
                 self.next = upto.next();
-                self.flights.push_back((upto, bytes));
-                self.flight_bytes += bytes;
+                self.inflight.push_back((upto, bytes));
+                self.inflight_bytes += bytes;
             }
-            Stage::Snapshot { .. } => {}
+            ProgressState::Snapshot { .. } => {}
         }
     }
 
-    fn land(&mut self) {
-        self.flights.clear();
-        self.flight_bytes = 0;
+    fn clear_inflight(&mut self) {
+        self.inflight.clear();
+        self.inflight_bytes = 0;
     }
 
-    pub fn probe(&mut self, next: Index) {
-        self.land();
-        self.stage = Stage::Probe { waits: false };
+    pub fn become_probe(&mut self, next: Index) {
+        self.clear_inflight();
+        self.state = ProgressState::Probe { paused: false };
         self.next = next.max(self.matched.next());
     }
 
     /// Returns whether the match index advanced.
-    pub fn took(&mut self, upto: Index) -> bool {
-        if self.forgot {
+    pub fn on_ack(&mut self, upto: Index) -> bool {
+        if self.data_lost {
             return false;
         }
-        while self.flights.front().is_some_and(|(last, _)| *last <= upto) {
-            if let Some((_, bytes)) = self.flights.pop_front() {
-                self.flight_bytes -= bytes;
+        while self.inflight.front().is_some_and(|(last, _)| *last <= upto) {
+            if let Some((_, bytes)) = self.inflight.pop_front() {
+                self.inflight_bytes -= bytes;
             }
         }
-        let news = upto > self.matched;
+        let advanced = upto > self.matched;
         self.matched = self.matched.max(upto);
         self.next = self.next.max(upto.next());
-        match &self.stage {
-            Stage::Probe { .. } => {
-                self.land();
+        match &self.state {
+            ProgressState::Probe { .. } => {
+                self.clear_inflight();
                 self.next = self.matched.next();
-                self.stage = Stage::Replicate;
+                self.state = ProgressState::Replicate;
             }
             // The follower no longer needs the snapshot, whichever leader supplied the entries.
-            Stage::Snapshot { snapshot, .. } if self.matched >= snapshot.mark.index => {
-                self.land();
+            ProgressState::Snapshot { snapshot, .. }
+                if self.matched >= snapshot.last_included.index =>
+            {
+                self.clear_inflight();
                 self.next = self.matched.next();
-                self.stage = Stage::Replicate;
+                self.state = ProgressState::Replicate;
             }
-            Stage::Replicate | Stage::Snapshot { .. } => {}
+            ProgressState::Replicate | ProgressState::Snapshot { .. } => {}
         }
-        news
+        advanced
     }
 
     /// Backs off after a rejected append; the logs may match up to `hint`. Returns false for a
     /// stale rejection.
-    pub fn refused(&mut self, prev: Index, hint: Index) -> bool {
-        match self.stage {
-            Stage::Replicate => {
+    pub fn on_reject(&mut self, prev: Index, hint: Index) -> bool {
+        match self.state {
+            ProgressState::Replicate => {
                 if prev <= self.matched {
                     return false;
                 }
-                self.probe(self.matched.next());
+                self.become_probe(self.matched.next());
                 true
             }
-            Stage::Probe { .. } => {
-                if self.next.before() != prev {
+            ProgressState::Probe { .. } => {
+                if self.next.prev() != prev {
                     return false;
                 }
                 self.next = prev.min(hint.next()).max(self.matched.next());
-                self.stage = Stage::Probe { waits: false };
+                self.state = ProgressState::Probe { paused: false };
                 true
             }
-            Stage::Snapshot { .. } => false,
+            ProgressState::Snapshot { .. } => false,
         }
     }
 
     /// Allows one more append, in case one was lost. A follower that matches `last` stops being
     /// probed.
-    pub fn heard(&mut self, window: u32, window_bytes: u64, last: Index) {
-        let full = self.is_full(window, window_bytes);
-        match &mut self.stage {
-            Stage::Probe { .. } if self.matched == last => {
-                self.took(last);
+    pub fn on_heartbeat_reply(&mut self, max_appends: u32, max_bytes: u64, last: Index) {
+        let full = self.is_paused(max_appends, max_bytes);
+        match &mut self.state {
+            ProgressState::Probe { .. } if self.matched == last => {
+                self.on_ack(last);
             }
-            Stage::Probe { waits } => *waits = false,
-            Stage::Replicate if full => {
-                if let Some((_, bytes)) = self.flights.pop_front() {
-                    self.flight_bytes -= bytes;
+            ProgressState::Probe { paused } => *paused = false,
+            ProgressState::Replicate if full => {
+                if let Some((_, bytes)) = self.inflight.pop_front() {
+                    self.inflight_bytes -= bytes;
                 }
             }
-            Stage::Replicate | Stage::Snapshot { .. } => {}
+            ProgressState::Replicate | ProgressState::Snapshot { .. } => {}
         }
     }
 }

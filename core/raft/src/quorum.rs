@@ -4,10 +4,10 @@ use super::entry_id::Index;
 use shardlab_base::NodeId;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tally {
+pub enum VoteResult {
     Won,
     Lost,
-    Open,
+    Pending,
 }
 
 #[must_use]
@@ -16,45 +16,45 @@ pub fn majority(voters: usize) -> usize {
 }
 
 /// An empty voter set always wins.
-pub fn tally(voters: &[NodeId], vote: impl Fn(NodeId) -> Option<bool>) -> Tally {
+pub fn tally(voters: &[NodeId], vote: impl Fn(NodeId) -> Option<bool>) -> VoteResult {
     if voters.is_empty() {
-        return Tally::Won;
+        return VoteResult::Won;
     }
-    let (mut yes, mut open) = (0, 0);
+    let (mut yes, mut pending) = (0, 0);
     for voter in voters {
         match vote(*voter) {
             Some(true) => yes += 1,
             Some(false) => {}
-            None => open += 1,
+            None => pending += 1,
         }
     }
     let needed = majority(voters.len());
     if yes >= needed {
-        Tally::Won
-    } else if yes + open < needed {
-        Tally::Lost
+        VoteResult::Won
+    } else if yes + pending < needed {
+        VoteResult::Lost
     } else {
-        Tally::Open
+        VoteResult::Pending
     }
 }
 
 /// The highest value reached by a majority. An empty set yields `u64::MAX`, leaving the other half
 /// of a joint quorum to decide.
-pub fn reached(voters: &[NodeId], number: impl Fn(NodeId) -> u64) -> u64 {
+pub fn majority_value(voters: &[NodeId], value_of: impl Fn(NodeId) -> u64) -> u64 {
     if voters.is_empty() {
         return u64::MAX;
     }
     if let [one, two, three] = *voters {
-        let (one, two) = (number(one), number(two));
-        return number(three).clamp(one.min(two), one.max(two));
+        let (one, two) = (value_of(one), value_of(two));
+        return value_of(three).clamp(one.min(two), one.max(two));
     }
     let needed = majority(voters.len());
     let mut best = 0;
     for voter in voters {
-        let candidate = number(*voter);
+        let candidate = value_of(*voter);
         // Clusters are small: counting beats sorting, and needs no memory.
         if candidate > best
-            && voters.iter().filter(|other| number(**other) >= candidate).count() >= needed
+            && voters.iter().filter(|other| value_of(**other) >= candidate).count() >= needed
         {
             best = candidate;
         }
@@ -67,23 +67,23 @@ pub fn joint_tally(
     incoming: &[NodeId],
     outgoing: &[NodeId],
     vote: impl Fn(NodeId) -> Option<bool>,
-) -> Tally {
+) -> VoteResult {
     match (tally(incoming, &vote), tally(outgoing, &vote)) {
-        (Tally::Lost, _) | (_, Tally::Lost) => Tally::Lost,
-        (Tally::Won, Tally::Won) => Tally::Won,
-        (Tally::Open, _) | (_, Tally::Open) => Tally::Open,
+        (VoteResult::Lost, _) | (_, VoteResult::Lost) => VoteResult::Lost,
+        (VoteResult::Won, VoteResult::Won) => VoteResult::Won,
+        (VoteResult::Pending, _) | (_, VoteResult::Pending) => VoteResult::Pending,
     }
 }
 
 /// The highest index reached by a majority of both halves; zero if both are empty.
-pub fn joint_reached(
+pub fn joint_majority_index(
     incoming: &[NodeId],
     outgoing: &[NodeId],
-    number: impl Fn(NodeId) -> u64,
+    value_of: impl Fn(NodeId) -> u64,
 ) -> Index {
-    let mut both = reached(incoming, &number);
+    let mut both = majority_value(incoming, &value_of);
     if !outgoing.is_empty() {
-        both = both.min(reached(outgoing, &number));
+        both = both.min(majority_value(outgoing, &value_of));
     }
     Index(if both == u64::MAX { 0 } else { both })
 }
@@ -94,10 +94,10 @@ mod tests {
     use alloc::vec::Vec;
     use shardlab_base::Rng;
 
-    fn reached_by_sorting(voters: &[NodeId], number: impl Fn(NodeId) -> u64) -> u64 {
-        let mut numbers: Vec<u64> = voters.iter().map(|voter| number(*voter)).collect();
-        numbers.sort_unstable();
-        numbers.get((voters.len().max(1) - 1) / 2).copied().unwrap_or(u64::MAX)
+    fn majority_value_by_sorting(voters: &[NodeId], value_of: impl Fn(NodeId) -> u64) -> u64 {
+        let mut values: Vec<u64> = voters.iter().map(|voter| value_of(*voter)).collect();
+        values.sort_unstable();
+        values.get((voters.len().max(1) - 1) / 2).copied().unwrap_or(u64::MAX)
     }
 
     #[test]
@@ -105,27 +105,31 @@ mod tests {
         let mut rng = Rng::derive(1, 2);
         for _ in 0..2_000 {
             let voters: Vec<NodeId> = (0..rng.below(8) as u32).map(NodeId).collect();
-            let numbers: Vec<u64> = voters.iter().map(|_| rng.below(5)).collect();
-            let number = |voter: NodeId| numbers[voter.index()];
-            assert_eq!(reached(&voters, number), reached_by_sorting(&voters, number));
+            let values: Vec<u64> = voters.iter().map(|_| rng.below(5)).collect();
+            let value_of = |voter: NodeId| values[voter.index()];
+            assert_eq!(
+                majority_value(&voters, value_of),
+                majority_value_by_sorting(&voters, value_of)
+            );
         }
     }
 
     #[test]
-    fn what_is_reached_is_what_a_vote_on_it_would_win() {
+    fn majority_index_agrees_with_tally() {
         let mut rng = Rng::derive(3, 4);
         for _ in 0..2_000 {
             let draw = |rng: &mut Rng| -> Vec<NodeId> {
-                (0..6).filter(|_| rng.chance(500_000)).map(NodeId).collect()
+                (0..6).filter(|_| rng.bernoulli(500_000)).map(NodeId).collect()
             };
             let (one, two) = (draw(&mut rng), draw(&mut rng));
             if one.is_empty() && two.is_empty() {
                 continue;
             }
-            let numbers: Vec<u64> = (0..6).map(|_| rng.below(5)).collect();
-            let at = joint_reached(&one, &two, |voter| numbers[voter.index()]).0;
+            let values: Vec<u64> = (0..6).map(|_| rng.below(5)).collect();
+            let at = joint_majority_index(&one, &two, |voter| values[voter.index()]).0;
             let won = |bound: u64| {
-                joint_tally(&one, &two, |voter| Some(numbers[voter.index()] >= bound)) == Tally::Won
+                joint_tally(&one, &two, |voter| Some(values[voter.index()] >= bound))
+                    == VoteResult::Won
             };
             assert!(won(at) && !won(at + 1));
         }
@@ -141,9 +145,9 @@ mod tests {
                 _ => None,
             })
         };
-        assert_eq!(vote(2, 0), Tally::Open);
-        assert_eq!(vote(2, 2), Tally::Lost);
-        assert_eq!(vote(3, 0), Tally::Won);
-        assert_eq!(tally(&[], |_| None), Tally::Won);
+        assert_eq!(vote(2, 0), VoteResult::Pending);
+        assert_eq!(vote(2, 2), VoteResult::Lost);
+        assert_eq!(vote(3, 0), VoteResult::Won);
+        assert_eq!(tally(&[], |_| None), VoteResult::Won);
     }
 }

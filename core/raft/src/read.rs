@@ -6,71 +6,71 @@
 use super::bug::Bug;
 use super::entry::Payload;
 use super::entry_id::Index;
-use super::message::{Body, Refusal};
-use super::node::{Node, NodeTurn, Role};
-use super::quorum::{self, Tally};
+use super::message::{Body, RaftError};
+use super::node::{Node, NodeContext, Role};
+use super::quorum::{self, VoteResult};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Rng};
 
 /// A read id and the index to apply before serving the read.
-pub(super) type Answer = (u64, Result<Index, Refusal>);
+pub(super) type ReadResult = (u64, Result<Index, RaftError>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Asker {
-    Own(u64),
-    Node(NodeId, u64),
+enum ReadOrigin {
+    Local(u64),
+    Remote(NodeId, u64),
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Waiting {
-    asker: Asker,
+struct PendingRead {
+    origin: ReadOrigin,
     /// The confirming heartbeat round; `None` until the leader has committed in its term.
     round: Option<u64>,
     index: Index,
     /// Used only by `Bug::ReusedRead`.
-    name: u64,
+    client_token: u64,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct PendingReads {
-    waiting: VecDeque<Waiting>,
+    pending: VecDeque<PendingRead>,
     /// Reads forwarded to the leader: message id and read id.
-    asked: Vec<(u64, u64)>,
-    pub answers: VecDeque<Answer>,
+    forwarded: Vec<(u64, u64)>,
+    pub completed: VecDeque<ReadResult>,
     /// Random high bits of message ids, so that replies from before a restart are ignored.
-    life: u64,
-    count: u64,
-    named: Vec<(u64, NodeId)>,
+    incarnation: u64,
+    last_seq: u64,
+    token_acks: Vec<(u64, NodeId)>,
 }
 
 impl PendingReads {
     pub(super) fn new(rng: &mut Rng) -> Self {
         Self {
-            waiting: VecDeque::new(),
-            asked: Vec::new(),
-            answers: VecDeque::new(),
-            life: rng.bits() << 32,
-            count: 0,
-            named: Vec::new(),
+            pending: VecDeque::new(),
+            forwarded: Vec::new(),
+            completed: VecDeque::new(),
+            incarnation: rng.next_u64() << 32,
+            last_seq: 0,
+            token_acks: Vec::new(),
         }
     }
 
-    pub(super) fn waits(&self) -> usize {
-        self.waiting.len() + self.asked.len()
+    pub(super) fn pending_count(&self) -> usize {
+        self.pending.len() + self.forwarded.len()
     }
 
-    pub(super) fn forget_asked(&mut self) {
-        for (_, own) in self.asked.drain(..) {
-            self.answers.push_back((own, Err(Refusal::NotLeader(None))));
+    pub(super) fn fail_forwarded(&mut self) {
+        for (_, read_id) in self.forwarded.drain(..) {
+            self.completed.push_back((read_id, Err(RaftError::NotLeader(None))));
         }
     }
 
-    pub(super) fn forget_waiting(&mut self) {
-        self.named.clear();
-        for waiting in self.waiting.drain(..) {
-            if let Asker::Own(own) = waiting.asker {
-                self.answers.push_back((own, Err(Refusal::NotLeader(None))));
+    pub(super) fn fail_pending(&mut self) {
+        self.token_acks.clear();
+        for pending in self.pending.drain(..) {
+            if let ReadOrigin::Local(read_id) = pending.origin {
+                self.completed.push_back((read_id, Err(RaftError::NotLeader(None))));
             }
         }
     }
@@ -78,138 +78,155 @@ impl PendingReads {
 
 impl<P: Payload> Node<P> {
     /// Requests a read index. `next_read` returns the result under `read_id`.
-    pub fn read(&mut self, own: u64, name: u64, lease: bool, turn: &mut NodeTurn<'_, P>) {
+    pub fn read(
+        &mut self,
+        read_id: u64,
+        client_token: u64,
+        lease: bool,
+        ctx: &mut NodeContext<'_, P>,
+    ) {
         if self.role == Role::Leader {
-            let holds = self.lease_until().is_some_and(|until| turn.now < until);
-            if lease && holds && self.has_committed_own() {
-                self.reading.answers.push_back((own, Ok(self.commit)));
+            let lease_valid = self.lease_until().is_some_and(|until| ctx.now < until);
+            if lease && lease_valid && self.has_committed_in_term() {
+                self.reads.completed.push_back((read_id, Ok(self.commit)));
             } else {
-                self.enqueue(Asker::Own(own), name, turn);
+                self.enqueue_read(ReadOrigin::Local(read_id), client_token, ctx);
             }
         } else if let Some(leader) = self.leader {
-            self.reading.count += 1;
-            let id = self.reading.life | self.reading.count;
-            if self.reading.asked.len() >= ASKED_MAX {
-                let (_, oldest) = self.reading.asked.remove(0);
-                self.reading.answers.push_back((oldest, Err(Refusal::Full)));
+            self.reads.last_seq += 1;
+            let id = self.reads.incarnation | self.reads.last_seq;
+            if self.reads.forwarded.len() >= MAX_FORWARDED_READS {
+                let (_, oldest) = self.reads.forwarded.remove(0);
+                self.reads.completed.push_back((oldest, Err(RaftError::Full)));
             }
-            self.reading.asked.push((id, own));
-            self.say(leader, Body::ReadIndex { id }, turn);
+            self.reads.forwarded.push((id, read_id));
+            self.send(leader, Body::ReadIndex { id }, ctx);
         } else {
-            self.reading.answers.push_back((own, Err(Refusal::NotLeader(None))));
+            self.reads.completed.push_back((read_id, Err(RaftError::NotLeader(None))));
         }
     }
 
-    pub(super) fn on_read_index(&mut self, from: NodeId, id: u64, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn on_read_index(&mut self, from: NodeId, id: u64, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
-            self.enqueue(Asker::Node(from, id), id, turn);
+            self.enqueue_read(ReadOrigin::Remote(from, id), id, ctx);
         } else {
-            self.say(from, Body::ReadIndexReply { id, index: None }, turn);
+            self.send(from, Body::ReadIndexReply { id, index: None }, ctx);
         }
     }
 
     pub(super) fn on_read_index_reply(&mut self, id: u64, index: Option<Index>) {
-        let Some(place) = self.reading.asked.iter().position(|(asked, _)| *asked == id) else {
+        let Some(position) =
+            self.reads.forwarded.iter().position(|(forwarded, _)| *forwarded == id)
+        else {
             return;
         };
-        let (_, own) = self.reading.asked.swap_remove(place);
-        let answer = index.ok_or(Refusal::NotLeader(None));
-        self.reading.answers.push_back((own, answer));
+        let (_, read_id) = self.reads.forwarded.swap_remove(position);
+        let result = index.ok_or(RaftError::NotLeader(None));
+        self.reads.completed.push_back((read_id, result));
     }
 
     /// Until this holds, the leader's commit index may trail its predecessor's.
-    pub(super) fn has_committed_own(&self) -> bool {
-        self.commit >= self.leading.start || self.makes(Bug::EarlyRead)
+    pub(super) fn has_committed_in_term(&self) -> bool {
+        self.commit >= self.leader_state.term_start_index || self.has_bug(Bug::EarlyRead)
     }
 
-    fn enqueue(&mut self, asker: Asker, name: u64, turn: &mut NodeTurn<'_, P>) {
-        let mut waiting = Waiting { asker, round: None, index: self.commit, name };
-        if !self.has_committed_own() {
-            self.reading.waiting.push_back(waiting);
+    fn enqueue_read(
+        &mut self,
+        origin: ReadOrigin,
+        client_token: u64,
+        ctx: &mut NodeContext<'_, P>,
+    ) {
+        let mut pending = PendingRead { origin, round: None, index: self.commit, client_token };
+        if !self.has_committed_in_term() {
+            self.reads.pending.push_back(pending);
             return;
         }
-        if self.makes(Bug::ReusedRead) {
-            waiting.round = Some(u64::MAX);
-            self.reading.waiting.push_back(waiting);
-            self.say_beat(name.max(1), turn);
-            self.confirm_by_name(self.id, name.max(1), turn);
+        if self.has_bug(Bug::ReusedRead) {
+            pending.round = Some(u64::MAX);
+            self.reads.pending.push_back(pending);
+            self.broadcast_heartbeat(client_token.max(1), ctx);
+            self.confirm_by_client_token(self.id, client_token.max(1), ctx);
             return;
         }
-        self.give_round(&mut waiting, turn);
-        self.reading.waiting.push_back(waiting);
-        self.confirm(turn);
+        self.assign_round(&mut pending, ctx);
+        self.reads.pending.push_back(pending);
+        self.confirm_leadership(ctx);
     }
 
     /// Only a round started after a read arrived can confirm it. Reads share the next round if too
     /// many are in flight.
-    fn give_round(&mut self, waiting: &mut Waiting, turn: &mut NodeTurn<'_, P>) {
-        waiting.round = Some(self.leading.round + 1);
-        if self.leading.rounds.len() < ROUNDS_AT_ONCE {
-            self.beat(turn);
+    fn assign_round(&mut self, pending: &mut PendingRead, ctx: &mut NodeContext<'_, P>) {
+        pending.round = Some(self.leader_state.round + 1);
+        if self.leader_state.pending_rounds.len() < MAX_CONCURRENT_READ_ROUNDS {
+            self.start_heartbeat_round(ctx);
         }
     }
 
     /// Starts the reads that arrived before the first commit of the term.
-    pub(super) fn release_early_reads(&mut self, turn: &mut NodeTurn<'_, P>) {
-        if !self.has_committed_own() || self.reading.waiting.iter().all(|w| w.round.is_some()) {
+    pub(super) fn release_early_reads(&mut self, ctx: &mut NodeContext<'_, P>) {
+        if !self.has_committed_in_term() || self.reads.pending.iter().all(|w| w.round.is_some()) {
             return;
         }
-        for waiting in core::mem::take(&mut self.reading.waiting) {
-            match waiting.round {
-                Some(_) => self.reading.waiting.push_back(waiting),
-                None => self.enqueue(waiting.asker, waiting.name, turn),
+        for pending in core::mem::take(&mut self.reads.pending) {
+            match pending.round {
+                Some(_) => self.reads.pending.push_back(pending),
+                None => self.enqueue_read(pending.origin, pending.client_token, ctx),
             }
         }
     }
 
     /// Renews the lease and completes reads for the rounds that a quorum has acknowledged.
-    pub(super) fn confirm(&mut self, turn: &mut NodeTurn<'_, P>) {
-        if self.leading.rounds.is_empty() && self.reading.waiting.is_empty() {
+    pub(super) fn confirm_leadership(&mut self, ctx: &mut NodeContext<'_, P>) {
+        if self.leader_state.pending_rounds.is_empty() && self.reads.pending.is_empty() {
             return;
         }
         let members = self.members();
-        let leading = &self.leading;
-        let answered = |node: NodeId| {
+        let leader_state = &self.leader_state;
+        let acked = |node: NodeId| {
             if node == self.id {
-                return leading.round;
+                return leader_state.round;
             }
-            let known = leading.progress.iter().find(|(id, _)| *id == node);
-            known
-                .filter(|(node, progress)| self.relies_on(*node, progress))
+            let peer = leader_state.progress.iter().find(|(id, _)| *id == node);
+            peer.filter(|(node, progress)| self.counts_toward_quorum(*node, progress))
                 .map_or(0, |(_, progress)| progress.round)
         };
-        let confirmed = quorum::joint_reached(&members.voters, &members.outgoing, answered).0;
-        while let Some((_, left)) = self.leading.rounds.front().filter(|(r, _)| *r <= confirmed) {
-            let until = self.config.lease.map(|lease| *left + lease);
-            self.leading.lease_until = self.leading.lease_until.max(until);
-            self.leading.led_at = self.leading.led_at.max(Some(*left));
-            self.leading.rounds.pop_front();
+        let confirmed = quorum::joint_majority_index(&members.voters, &members.outgoing, acked).0;
+        while let Some((_, sent_at)) =
+            self.leader_state.pending_rounds.front().filter(|(r, _)| *r <= confirmed)
+        {
+            let until = self.config.lease.map(|lease| *sent_at + lease);
+            self.leader_state.lease_until = self.leader_state.lease_until.max(until);
+            self.leader_state.confirmed_at = self.leader_state.confirmed_at.max(Some(*sent_at));
+            self.leader_state.pending_rounds.pop_front();
         }
-        let is_confirmed = |waiting: &Waiting| waiting.round.is_some_and(|r| r <= confirmed);
-        if self.reading.waiting.iter().any(is_confirmed) {
-            let mut kept = VecDeque::new();
-            for waiting in core::mem::take(&mut self.reading.waiting) {
-                match is_confirmed(&waiting) {
-                    true => self.answer(waiting, turn),
-                    false => kept.push_back(waiting),
+        let is_confirmed = |pending: &PendingRead| pending.round.is_some_and(|r| r <= confirmed);
+        if self.reads.pending.iter().any(is_confirmed) {
+            let mut remaining = VecDeque::new();
+            for pending in core::mem::take(&mut self.reads.pending) {
+                match is_confirmed(&pending) {
+                    true => self.complete_read(pending, ctx),
+                    false => remaining.push_back(pending),
                 }
             }
-            self.reading.waiting = kept;
+            self.reads.pending = remaining;
         }
-        let newest = self.leading.round;
-        let wants = |waiting: &Waiting| waiting.round.is_some_and(|r| r > newest && r != u64::MAX);
-        let wants_round = self.reading.waiting.iter().any(wants);
-        if wants_round && self.leading.rounds.is_empty() {
-            self.beat(turn);
+        let newest = self.leader_state.round;
+        let wants =
+            |pending: &PendingRead| pending.round.is_some_and(|r| r > newest && r != u64::MAX);
+        let wants_round = self.reads.pending.iter().any(wants);
+        if wants_round && self.leader_state.pending_rounds.is_empty() {
+            self.start_heartbeat_round(ctx);
         }
     }
 
-    fn answer(&mut self, waiting: Waiting, turn: &mut NodeTurn<'_, P>) {
-        match waiting.asker {
-            Asker::Own(own) => self.reading.answers.push_back((own, Ok(waiting.index))),
-            Asker::Node(node, id) => {
-                let index = Some(waiting.index);
-                self.say(node, Body::ReadIndexReply { id, index }, turn);
+    fn complete_read(&mut self, pending: PendingRead, ctx: &mut NodeContext<'_, P>) {
+        match pending.origin {
+            ReadOrigin::Local(read_id) => {
+                self.reads.completed.push_back((read_id, Ok(pending.index)))
+            }
+            ReadOrigin::Remote(node, id) => {
+                let index = Some(pending.index);
+                self.send(node, Body::ReadIndexReply { id, index }, ctx);
             }
         }
     }
@@ -217,26 +234,35 @@ impl<P: Payload> Node<P> {
     /// Implements `Bug::ReusedRead`: any past acknowledgement of a token counts for every read with
     /// that token.
     #[cold]
-    pub(super) fn confirm_by_name(&mut self, from: NodeId, name: u64, turn: &mut NodeTurn<'_, P>) {
-        let named = &mut self.reading.named;
-        if !named.contains(&(name, from)) {
-            named.push((name, from));
+    pub(super) fn confirm_by_client_token(
+        &mut self,
+        from: NodeId,
+        client_token: u64,
+        ctx: &mut NodeContext<'_, P>,
+    ) {
+        let token_acks = &mut self.reads.token_acks;
+        if !token_acks.contains(&(client_token, from)) {
+            token_acks.push((client_token, from));
         }
-        let named = core::mem::take(&mut self.reading.named);
-        let (done, kept): (Vec<Waiting>, Vec<Waiting>) =
-            self.reading.waiting.iter().copied().partition(|waiting| {
-                let answered =
-                    |node| Some(node == self.id || named.contains(&(waiting.name.max(1), node)));
-                waiting.round.is_some() && self.tally(answered) == Tally::Won
+        let token_acks = core::mem::take(&mut self.reads.token_acks);
+        let (done, remaining): (Vec<PendingRead>, Vec<PendingRead>) =
+            self.reads.pending.iter().copied().partition(|pending| {
+                let acked = |node| {
+                    Some(
+                        node == self.id
+                            || token_acks.contains(&(pending.client_token.max(1), node)),
+                    )
+                };
+                pending.round.is_some() && self.tally(acked) == VoteResult::Won
             });
-        self.reading.named = named;
-        self.reading.waiting = kept.into();
-        for waiting in done {
-            self.answer(waiting, turn);
+        self.reads.token_acks = token_acks;
+        self.reads.pending = remaining.into();
+        for pending in done {
+            self.complete_read(pending, ctx);
         }
     }
 }
 
-const ASKED_MAX: usize = 1_024;
+const MAX_FORWARDED_READS: usize = 1_024;
 
-const ROUNDS_AT_ONCE: usize = 4;
+const MAX_CONCURRENT_READ_ROUNDS: usize = 4;

@@ -17,85 +17,94 @@
 use super::bug::Bug;
 use super::disk::Write;
 use super::entry::Payload;
-use super::membership::{Change, ReplicaId};
-use super::message::{Body, Note};
-use super::node::{Node, NodeTurn, Role};
+use super::membership::{MembershipChange, ReplicaId};
+use super::message::{Body, RaftEvent};
+use super::node::{Node, NodeContext, Role};
 use super::progress::Progress;
 use shardlab_base::{NodeId, Rng};
 
 /// A random id other than `previous`.
-pub(super) fn another(than: ReplicaId, rng: &mut Rng) -> ReplicaId {
-    let drawn = ReplicaId(rng.bits() as u32);
-    if drawn == than || drawn == ReplicaId::FIRST { ReplicaId(than.0 ^ 1 << 31) } else { drawn }
+pub(super) fn new_replica_id(previous: ReplicaId, rng: &mut Rng) -> ReplicaId {
+    let candidate = ReplicaId(rng.next_u64() as u32);
+    if candidate == previous || candidate == ReplicaId::FIRST {
+        ReplicaId(previous.0 ^ 1 << 31)
+    } else {
+        candidate
+    }
 }
 
 impl<P: Payload> Node<P> {
     /// Whether the membership lists a different replica id for this node, which excludes it from
     /// quorums.
     #[must_use]
-    pub fn is_estranged(&self) -> bool {
+    pub fn needs_readmission(&self) -> bool {
         self.members().replica_of(self.id) != self.replica
     }
 
-    pub(super) fn counts(&self, node: NodeId, heard: ReplicaId) -> bool {
-        self.members().replica_of(node) == heard || self.makes(Bug::Amnesia)
+    pub(super) fn is_listed_replica(&self, node: NodeId, replica: ReplicaId) -> bool {
+        self.members().replica_of(node) == replica || self.has_bug(Bug::Amnesia)
     }
 
-    pub(super) fn relies_on(&self, node: NodeId, progress: &Progress<P>) -> bool {
-        !progress.forgot && self.counts(node, progress.replica)
+    pub(super) fn counts_toward_quorum(&self, node: NodeId, progress: &Progress<P>) -> bool {
+        !progress.data_lost && self.is_listed_replica(node, progress.replica)
     }
 
     /// Filters out replies from superseded replicas. Heartbeat replies always pass, because they
     /// announce new ids.
-    pub(super) fn is_from_known(&self, from: NodeId, replica: ReplicaId, body: &Body<P>) -> bool {
+    pub(super) fn is_from_current_replica(
+        &self,
+        from: NodeId,
+        replica: ReplicaId,
+        body: &Body<P>,
+    ) -> bool {
         match body {
-            Body::Appended { .. } | Body::Rejected { .. } | Body::SnapshotTaken { .. } => {
-                let known = self.leading.progress.iter().find(|(node, _)| *node == from);
-                known.is_none_or(|(_, progress)| progress.replica == replica)
+            Body::Appended { .. } | Body::Rejected { .. } | Body::SnapshotAck { .. } => {
+                let peer = self.leader_state.progress.iter().find(|(node, _)| *node == from);
+                peer.is_none_or(|(_, progress)| progress.replica == replica)
             }
-            Body::Vote { .. } => self.counts(from, replica),
+            Body::Vote { .. } => self.is_listed_replica(from, replica),
             _ => true,
         }
     }
 
     /// Resets progress when a new replica id responds. Only rounds started since the last reset
     /// count, so a delayed reply cannot restore an old id.
-    pub(super) fn meet_replica(
+    pub(super) fn observe_replica(
         &mut self,
         from: NodeId,
         replica: ReplicaId,
         round: u64,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) {
         let next = self.log.last().index.next();
-        let latest = self.leading.round;
-        let Some(progress) = self.progress_of(from) else { return };
+        let latest = self.leader_state.round;
+        let Some(progress) = self.progress_mut(from) else { return };
         if progress.replica == replica || round <= progress.since_round || round > latest {
             return;
         }
         let matched = progress.matched;
-        let told = progress.forgot;
-        progress.begin_again(replica, next, latest);
-        if !told {
-            turn.note(Note::Forgot { node: from, upto: matched });
+        let already_reported = progress.data_lost;
+        progress.reset_for_replica(replica, next, latest);
+        if !already_reported {
+            ctx.trace(RaftEvent::FollowerLostData { node: from, upto: matched });
         }
     }
 
-    pub(super) fn found_out(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
-        let Some(progress) = self.progress_of(node) else { return };
-        if progress.forgot {
+    pub(super) fn on_follower_data_loss(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
+        let Some(progress) = self.progress_mut(node) else { return };
+        if progress.data_lost {
             return;
         }
         let upto = progress.matched;
-        progress.forget();
-        turn.note(Note::Forgot { node, upto });
-        self.remind(node, turn);
+        progress.mark_data_lost();
+        ctx.trace(RaftEvent::FollowerLostData { node, upto });
+        self.notify_data_loss(node, ctx);
     }
 
     /// Repeated on every heartbeat reply until the node responds with a new replica id.
-    pub(super) fn remind(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
-        if self.progress_of(node).is_some_and(|progress| progress.forgot) {
-            self.say(node, Body::Forgotten, turn);
+    pub(super) fn notify_data_loss(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
+        if self.progress_mut(node).is_some_and(|progress| progress.data_lost) {
+            self.send(node, Body::DataLost, ctx);
         }
     }
 
@@ -103,53 +112,58 @@ impl<P: Payload> Node<P> {
     /// between were based on an incomplete log. The id is not announced until durable, so the
     /// leader still knows of the loss if a crash reverts it.
     #[cold]
-    pub(super) fn on_forgotten(&mut self, from: NodeId, turn: &mut NodeTurn<'_, P>) {
-        let meant = self.leader == Some(from) && self.role == Role::Follower;
-        if !meant || self.makes(Bug::Amnesia) {
+    pub(super) fn on_data_lost(&mut self, from: NodeId, ctx: &mut NodeContext<'_, P>) {
+        let from_leader = self.leader == Some(from) && self.role == Role::Follower;
+        if !from_leader || self.has_bug(Bug::Amnesia) {
             return;
         }
-        self.replica = another(self.replica, turn.rng);
-        self.seal(Write::Rename(self.replica));
-        self.disk.vows.push(Note::DiskLost { replica: self.replica, last: self.log.last() });
+        self.replica = new_replica_id(self.replica, ctx.rng);
+        self.save_with_barrier(Write::SetReplicaId(self.replica));
+        self.write_state
+            .deferred_events
+            .push(RaftEvent::DiskLost { replica: self.replica, last: self.log.last() });
     }
 
     /// Unblocks a joint change whose new voter lost its disk after catching up, by substituting its
     /// new replica id. Safe because every joint quorum needs an outgoing majority, which excludes
     /// that node, and the replicas that commit this entry hold the log up to it.
-    fn rename_newcomer(&mut self, turn: &mut NodeTurn<'_, P>) {
-        let waits = self.members_since() > self.commit && self.commit >= self.leading.start;
-        if !waits || self.makes(Bug::Amnesia) {
+    fn replace_incoming_replica(&mut self, ctx: &mut NodeContext<'_, P>) {
+        let change_pending = self.membership_index() > self.commit
+            && self.commit >= self.leader_state.term_start_index;
+        if !change_pending || self.has_bug(Bug::Amnesia) {
             return;
         }
         let members = self.members();
-        let found = self.leading.progress.iter().find_map(|(node, progress)| {
-            let other = progress.replica != members.replica_of(*node) && progress.active;
-            other.then(|| members.renamed(*node, progress.replica)).flatten()
+        let found = self.leader_state.progress.iter().find_map(|(node, progress)| {
+            let replaced = progress.replica != members.replica_of(*node) && progress.active;
+            replaced.then(|| members.with_incoming_replica(*node, progress.replica)).flatten()
         });
         if let Some(next) = found {
-            self.append_members(next, turn);
+            self.append_members(next, ctx);
         }
     }
 
     /// Proposes the next demotion or promotion, one change at a time.
-    pub(super) fn tend_returned(&mut self, turn: &mut NodeTurn<'_, P>) {
-        self.rename_newcomer(turn);
-        if self.may_change().is_err() || self.makes(Bug::Amnesia) {
+    pub(super) fn advance_readmission(&mut self, ctx: &mut NodeContext<'_, P>) {
+        self.replace_incoming_replica(ctx);
+        if self.ensure_can_reconfigure().is_err() || self.has_bug(Bug::Amnesia) {
             return;
         }
         let members = self.members();
-        let readmit = self.leading.progress.iter().find_map(|(node, progress)| {
+        let readmit = self.leader_state.progress.iter().find_map(|(node, progress)| {
             (progress.replica != members.replica_of(*node))
-                .then_some(Change::Readmit(*node, progress.replica))
+                .then_some(MembershipChange::Readmit(*node, progress.replica))
         });
-        let now = turn.now;
+        let now = ctx.now;
         let promote = || {
-            let mut back = members.returned.iter().filter(|one| one.voter);
-            back.find(|one| self.keeps_up(one.node, now)).map(|one| Change::Voter(one.node))
+            let mut pending = members.readmitted.iter().filter(|member| member.pending_promotion);
+            pending
+                .find(|member| self.is_caught_up(member.node, now))
+                .map(|member| MembershipChange::Voter(member.node))
         };
         if let Some(change) = readmit.or_else(promote) {
             // Fails harmlessly if no voter would remain.
-            let _ = self.change(&[change], true, turn);
+            let _ = self.propose_membership_change(&[change], true, ctx);
         }
     }
 }

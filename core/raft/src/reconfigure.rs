@@ -1,19 +1,19 @@
 //! Membership changes (dissertation, chapter 4) and leadership transfer (§3.10).
 
 use super::bug::Bug;
-use super::entry::{Payload, What};
+use super::entry::{EntryData, Payload};
 use super::entry_id::Index;
-use super::membership::{Change, Invalid, Membership};
-use super::message::{Body, Note, Refusal, Timer};
-use super::node::{Node, NodeTurn};
+use super::membership::{Membership, MembershipChange, MembershipError};
+use super::message::{Body, RaftError, RaftEvent, Timer};
+use super::node::{Node, NodeContext};
 use super::progress::Progress;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
 
 impl<P: Payload> Node<P> {
-    pub(super) fn note_members(&self, turn: &mut NodeTurn<'_, P>) {
-        let (index, members) = (self.members_since(), self.members().clone());
-        turn.note(Note::Members { index, members });
+    pub(super) fn trace_membership(&self, ctx: &mut NodeContext<'_, P>) {
+        let (index, members) = (self.membership_index(), self.members().clone());
+        ctx.trace(RaftEvent::Members { index, members });
     }
 
     /// Sets the voters and learners, using joint consensus if more than one voter changes. New
@@ -26,60 +26,61 @@ impl<P: Payload> Node<P> {
         &mut self,
         voters: &[NodeId],
         learners: &[NodeId],
-        turn: &mut NodeTurn<'_, P>,
-    ) -> Result<Index, Refusal> {
-        self.may_change()?;
-        let now = self.members();
-        let fresh = voters.iter().any(|node| !now.voters.contains(node));
-        if !fresh || now.is_joint() || self.makes(Bug::OneStep) {
-            return self.exchange(voters, learners, turn);
+        ctx: &mut NodeContext<'_, P>,
+    ) -> Result<Index, RaftError> {
+        self.ensure_can_reconfigure()?;
+        let current = self.members();
+        let adds_voters = voters.iter().any(|node| !current.voters.contains(node));
+        if !adds_voters || current.is_joint() || self.has_bug(Bug::OneStep) {
+            return self.reconfigure_now(voters, learners, ctx);
         }
-        let next = now.prepare(voters, learners).map_err(Refusal::Members)?;
-        if next == **now {
-            return Ok(self.members_since());
+        let next = current.prepare(voters, learners).map_err(RaftError::Members)?;
+        if next == **current {
+            return Ok(self.membership_index());
         }
-        Ok(self.append_members(next, turn))
+        Ok(self.append_members(next, ctx))
     }
 
     /// Like `reconfigure`, without the catch-up phase.
-    fn exchange(
+    fn reconfigure_now(
         &mut self,
         voters: &[NodeId],
         learners: &[NodeId],
-        turn: &mut NodeTurn<'_, P>,
-    ) -> Result<Index, Refusal> {
-        let now = Membership { wanted: None, ..Membership::clone(self.members()) };
-        let changes = now.changes_to(voters, learners);
-        self.change_from(&now, &changes, true, turn)
+        ctx: &mut NodeContext<'_, P>,
+    ) -> Result<Index, RaftError> {
+        let current = Membership { target: None, ..Membership::clone(self.members()) };
+        let changes = current.changes_to(voters, learners);
+        self.change_from(&current, &changes, true, ctx)
     }
 
     /// Proposes the target membership once all new voters have caught up.
-    pub(super) fn tend_wanted(&mut self, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn advance_reconfiguration(&mut self, ctx: &mut NodeContext<'_, P>) {
         let members = self.members();
-        let Some(wanted) = &members.wanted else { return };
-        let fresh = wanted.voters.iter().filter(|node| members.awaits(**node));
+        let Some(target) = &members.target else { return };
+        let new_voters = target.voters.iter().filter(|node| members.is_pending_voter(**node));
         // Require an acknowledgement of the preparing entry: older ones may come from a replica
         // that is gone.
-        let holds = |node: NodeId| {
-            let known = self.leading.progress.iter().find(|(id, _)| *id == node);
-            known.is_some_and(|(_, progress)| progress.matched >= self.members_since())
+        let has_entries = |node: NodeId| {
+            let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
+            peer.is_some_and(|(_, progress)| progress.matched >= self.membership_index())
         };
-        let ready = fresh.copied().all(|node| holds(node) && self.keeps_up(node, turn.now));
-        if ready && self.may_change().is_ok() {
-            let wanted = wanted.clone();
+        let ready =
+            new_voters.copied().all(|node| has_entries(node) && self.is_caught_up(node, ctx.now));
+        if ready && self.ensure_can_reconfigure().is_ok() {
+            let target = target.clone();
             // The target was validated when it was requested.
-            let _ = self.exchange(&wanted.voters, &wanted.learners, turn);
+            let _ = self.reconfigure_now(&target.voters, &target.learners, ctx);
         }
     }
 
     /// Whether the listed replica of `node` could vote without stalling commits.
     #[must_use]
-    pub fn keeps_up(&self, node: NodeId, now: Time) -> bool {
-        let (commit, timeout) = (self.commit, self.config.election.0);
-        let known = self.leading.progress.iter().find(|(id, _)| *id == node);
-        known.is_some_and(|(_, progress)| {
+    pub fn is_caught_up(&self, node: NodeId, now: Time) -> bool {
+        let (commit, timeout) = (self.commit, self.config.election_timeout.0);
+        let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
+        peer.is_some_and(|(_, progress)| {
             progress.replica == self.members().replica_of(node)
-                && progress.keeps_up(commit, now, timeout)
+                && progress.is_caught_up(commit, now, timeout)
         })
     }
 
@@ -88,33 +89,33 @@ impl<P: Payload> Node<P> {
     /// # Errors
     ///
     /// Fails if the node is not the leader, another change is pending, or no voter would remain.
-    pub fn change(
+    pub fn propose_membership_change(
         &mut self,
-        changes: &[Change],
+        changes: &[MembershipChange],
         auto_leave: bool,
-        turn: &mut NodeTurn<'_, P>,
-    ) -> Result<Index, Refusal> {
-        let now = self.members().clone();
-        self.change_from(&now, changes, auto_leave, turn)
+        ctx: &mut NodeContext<'_, P>,
+    ) -> Result<Index, RaftError> {
+        let current = self.members().clone();
+        self.change_from(&current, changes, auto_leave, ctx)
     }
 
     fn change_from(
         &mut self,
-        now: &Membership,
-        changes: &[Change],
+        current: &Membership,
+        changes: &[MembershipChange],
         auto_leave: bool,
-        turn: &mut NodeTurn<'_, P>,
-    ) -> Result<Index, Refusal> {
-        self.may_change()?;
-        let next = match now.simple(changes) {
-            Err(Invalid::TooMany) if self.makes(Bug::OneStep) => {
-                now.enter(changes, false).and_then(|joint| joint.leave())
+        ctx: &mut NodeContext<'_, P>,
+    ) -> Result<Index, RaftError> {
+        self.ensure_can_reconfigure()?;
+        let next = match current.simple_change(changes) {
+            Err(MembershipError::RequiresJoint) if self.has_bug(Bug::OneStep) => {
+                current.enter_joint(changes, false).and_then(|joint| joint.leave_joint())
             }
-            Err(Invalid::TooMany) => now.enter(changes, auto_leave),
+            Err(MembershipError::RequiresJoint) => current.enter_joint(changes, auto_leave),
             other => other,
         };
-        let next = next.map_err(Refusal::Members)?;
-        Ok(self.append_members(next, turn))
+        let next = next.map_err(RaftError::Members)?;
+        Ok(self.append_members(next, ctx))
     }
 
     /// Leaves a joint membership entered without `auto_leave`.
@@ -122,48 +123,53 @@ impl<P: Payload> Node<P> {
     /// # Errors
     ///
     /// Fails if the node is not the leader or the membership is not joint and committed.
-    pub fn leave_joint(&mut self, turn: &mut NodeTurn<'_, P>) -> Result<Index, Refusal> {
-        self.may_change()?;
-        let next = self.members().leave().map_err(Refusal::Members)?;
-        Ok(self.append_members(next, turn))
+    pub fn leave_joint(&mut self, ctx: &mut NodeContext<'_, P>) -> Result<Index, RaftError> {
+        self.ensure_can_reconfigure()?;
+        let next = self.members().leave_joint().map_err(RaftError::Members)?;
+        Ok(self.append_members(next, ctx))
     }
 
     /// Allows one change at a time, and none before the first commit of the term: an earlier
     /// leader's uncommitted change could otherwise resurface.
-    pub(super) fn may_change(&self) -> Result<(), Refusal> {
-        self.must_lead()?;
-        if self.leading.transfer.is_some() {
-            return Err(Refusal::Transferring);
+    pub(super) fn ensure_can_reconfigure(&self) -> Result<(), RaftError> {
+        self.ensure_leader()?;
+        if self.leader_state.transfer.is_some() {
+            return Err(RaftError::Transferring);
         }
-        if self.members_since() > self.commit || self.commit < self.leading.start {
-            return Err(Refusal::Busy);
+        if self.membership_index() > self.commit || self.commit < self.leader_state.term_start_index
+        {
+            return Err(RaftError::Busy);
         }
         Ok(())
     }
 
-    pub(super) fn append_members(&mut self, next: Membership, turn: &mut NodeTurn<'_, P>) -> Index {
-        self.append_own(alloc::vec![What::Members(Rc::new(next))], turn);
-        self.finish(turn);
+    pub(super) fn append_members(
+        &mut self,
+        next: Membership,
+        ctx: &mut NodeContext<'_, P>,
+    ) -> Index {
+        self.append_as_leader(alloc::vec![EntryData::Members(Rc::new(next))], ctx);
+        self.flush(ctx);
         self.log.last().index
     }
 
     /// Once the membership commits: leaves joint consensus, steps down if removed, or aborts a
     /// transfer to a removed voter.
-    pub(super) fn end_change(&mut self, turn: &mut NodeTurn<'_, P>) {
-        if self.members_since() > self.commit {
+    pub(super) fn finish_membership_change(&mut self, ctx: &mut NodeContext<'_, P>) {
+        if self.membership_index() > self.commit {
             return;
         }
         let members = self.members().clone();
         if members.is_joint() && members.auto_leave {
-            if let Ok(next) = members.leave() {
-                self.append_own(alloc::vec![What::Members(Rc::new(next))], turn);
+            if let Ok(next) = members.leave_joint() {
+                self.append_as_leader(alloc::vec![EntryData::Members(Rc::new(next))], ctx);
             }
-        } else if !members.votes(self.id) {
-            self.become_follower(self.term, None, turn);
-        } else if let Some((to, _)) = self.leading.transfer
-            && !members.votes(to)
+        } else if !members.is_voter(self.id) {
+            self.become_follower(self.term, None, ctx);
+        } else if let Some((to, _)) = self.leader_state.transfer
+            && !members.is_voter(to)
         {
-            self.end_transfer(turn);
+            self.abort_transfer(ctx);
         }
     }
 
@@ -172,45 +178,46 @@ impl<P: Payload> Node<P> {
     /// # Errors
     ///
     /// Fails if the node is not the leader or `to` is not an eligible voter.
-    pub fn transfer(&mut self, to: NodeId, turn: &mut NodeTurn<'_, P>) -> Result<(), Refusal> {
-        self.must_lead()?;
+    pub fn transfer(&mut self, to: NodeId, ctx: &mut NodeContext<'_, P>) -> Result<(), RaftError> {
+        self.ensure_leader()?;
         if to == self.id {
             return Ok(());
         }
-        let able = |progress: &Progress<P>| self.relies_on(to, progress);
-        let known = self.leading.progress.iter().find(|(node, _)| *node == to);
-        if !self.members().votes(to) || !known.is_some_and(|(_, progress)| able(progress)) {
-            return Err(Refusal::NotVoter);
+        let eligible = |progress: &Progress<P>| self.counts_toward_quorum(to, progress);
+        let peer = self.leader_state.progress.iter().find(|(node, _)| *node == to);
+        if !self.members().is_voter(to) || !peer.is_some_and(|(_, progress)| eligible(progress)) {
+            return Err(RaftError::NotVoter);
         }
-        if self.leading.transfer.is_some_and(|(under_way, _)| under_way == to) {
+        if self.leader_state.transfer.is_some_and(|(target, _)| target == to) {
             return Ok(());
         }
-        self.leading.transfer = Some((to, false));
-        turn.note(Note::Transferring { to });
-        turn.arm(Timer::Transfer, self.config.election.0);
-        self.send_to(to, turn);
-        self.hand_over(to, turn);
+        self.leader_state.transfer = Some((to, false));
+        ctx.trace(RaftEvent::Transferring { to });
+        ctx.set_timer(Timer::Transfer, self.config.election_timeout.0);
+        self.replicate_to(to, ctx);
+        self.maybe_send_timeout_now(to, ctx);
         Ok(())
     }
 
-    pub(super) fn hand_over(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn maybe_send_timeout_now(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
         let last = self.log.last().index;
-        let Some((to, false)) = self.leading.transfer else { return };
-        let holds = |progress: &mut Progress<P>| !progress.forgot && progress.matched >= last;
-        if to != node || !self.progress_of(to).is_some_and(holds) {
+        let Some((to, false)) = self.leader_state.transfer else { return };
+        let has_entries =
+            |progress: &mut Progress<P>| !progress.data_lost && progress.matched >= last;
+        if to != node || !self.progress_mut(to).is_some_and(has_entries) {
             return;
         }
-        self.leading.transfer = Some((to, true));
+        self.leader_state.transfer = Some((to, true));
         // `TimeoutNow` may arrive arbitrarily late, so leases are unsafe for the rest of the term,
         // even if the transfer aborts.
-        self.leading.lease_void = true;
-        self.say(to, Body::TimeoutNow, turn);
+        self.leader_state.lease_revoked = true;
+        self.send(to, Body::TimeoutNow, ctx);
     }
 
-    pub(super) fn end_transfer(&mut self, turn: &mut NodeTurn<'_, P>) {
-        if self.leading.transfer.take().is_some() {
-            turn.disarm(Timer::Transfer);
-            turn.note(Note::TransferEnded);
+    pub(super) fn abort_transfer(&mut self, ctx: &mut NodeContext<'_, P>) {
+        if self.leader_state.transfer.take().is_some() {
+            ctx.cancel_timer(Timer::Transfer);
+            ctx.trace(RaftEvent::TransferAborted);
         }
     }
 }

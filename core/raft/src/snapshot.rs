@@ -3,38 +3,42 @@
 use super::disk::Write;
 use super::entry::{Payload, Snapshot};
 use super::entry_id::{EntryId, Index};
-use super::message::{Body, Note};
-use super::node::{Node, NodeTurn};
-use super::progress::Stage;
+use super::message::{Body, RaftEvent};
+use super::node::{Node, NodeContext};
+use super::progress::ProgressState;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Incoming {
-    pub mark: EntryId,
+pub struct IncomingSnapshot {
+    pub last_included: EntryId,
     /// Bytes received.
     pub offset: u64,
 }
 
 impl<P: Payload> Node<P> {
     #[must_use]
-    pub fn incoming(&self) -> Option<Incoming> {
-        self.incoming
+    pub fn incoming_snapshot(&self) -> Option<IncomingSnapshot> {
+        self.incoming_snapshot
     }
 
     #[cold]
-    pub(super) fn send_snapshot(&mut self, at: usize, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn send_snapshot(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
         let Some(snapshot) = self.snapshot.clone() else { return };
-        let Some((node, progress)) = self.leading.progress.get_mut(at) else { return };
+        let Some((node, progress)) = self.leader_state.progress.get_mut(peer_index) else { return };
         // Chunks for an inactive follower would only pile up.
         if !progress.active {
             return;
         }
         let node = *node;
-        turn.note(Note::SnapshotSent { to: node, mark: snapshot.mark, bytes: snapshot.bytes() });
-        progress.stage = Stage::Snapshot { snapshot, offset: 0, since: turn.now };
-        progress.catches_up = true;
-        self.send_piece(node, turn);
+        ctx.trace(RaftEvent::SnapshotSent {
+            to: node,
+            last_included: snapshot.last_included,
+            bytes: snapshot.bytes(),
+        });
+        progress.state = ProgressState::Snapshot { snapshot, offset: 0, since: ctx.now };
+        progress.catching_up = true;
+        self.send_snapshot_chunk(node, ctx);
     }
 
     /// Whether a follower still needs the entries after the snapshot that it was sent. Compacting
@@ -42,129 +46,148 @@ impl<P: Payload> Node<P> {
     /// silent or the log exceeds the snapshot plus one in-flight window.
     #[cold]
     pub(super) fn is_log_needed(&self, now: Time) -> bool {
-        let most = self.config.window_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes());
+        let max_bytes =
+            self.config.max_inflight_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes());
         // On a slow link, one chunk can delay heartbeats beyond an election timeout.
-        let silence = self.config.election.1.scaled(1_000);
-        self.log.bytes() <= most
-            && self.leading.progress.iter().any(|(_, it)| {
-                it.catches_up
-                    && it.matched.0 + self.config.kept < self.applied.0
-                    && it.heard_at.is_some_and(|at| now.since(at) <= silence)
+        let max_silence = self.config.election_timeout.1.scaled(1_000);
+        self.log.bytes() <= max_bytes
+            && self.leader_state.progress.iter().any(|(_, it)| {
+                it.catching_up
+                    && it.matched.0 + self.config.retained_entries < self.applied.0
+                    && it.last_contact.is_some_and(|at| now.since(at) <= max_silence)
             })
     }
 
-    fn send_piece(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
-        let most = self.config.piece_bytes;
-        let Some(progress) = self.progress_of(node) else { return };
-        let Stage::Snapshot { snapshot, offset, .. } = &progress.stage else { return };
-        let (mark, offset) = (snapshot.mark, *offset);
-        let bytes = snapshot.bytes().saturating_sub(offset).min(most);
+    fn send_snapshot_chunk(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
+        let max_bytes = self.config.snapshot_chunk_bytes;
+        let Some(progress) = self.progress_mut(node) else { return };
+        let ProgressState::Snapshot { snapshot, offset, .. } = &progress.state else { return };
+        let (last_included, offset) = (snapshot.last_included, *offset);
+        let bytes = snapshot.bytes().saturating_sub(offset).min(max_bytes);
         let whole = (offset + bytes >= snapshot.bytes()).then(|| snapshot.clone());
-        self.say(node, Body::InstallSnapshot { mark, offset, bytes, whole }, turn);
+        self.send(
+            node,
+            Body::InstallSnapshot { last_included, offset, bytes, snapshot: whole },
+            ctx,
+        );
     }
 
-    pub(super) fn nudge(&mut self, node: NodeId, turn: &mut NodeTurn<'_, P>) {
-        let timeout = self.config.election.0;
-        let now = turn.now;
-        let Some(progress) = self.progress_of(node) else { return };
-        if let Stage::Snapshot { since, .. } = &mut progress.stage
+    pub(super) fn retry_snapshot_chunk(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
+        let timeout = self.config.election_timeout.0;
+        let now = ctx.now;
+        let Some(progress) = self.progress_mut(node) else { return };
+        if let ProgressState::Snapshot { since, .. } = &mut progress.state
             && now.since(*since) >= timeout
         {
             *since = now;
-            self.send_piece(node, turn);
+            self.send_snapshot_chunk(node, ctx);
         }
     }
 
     #[cold]
-    pub(super) fn on_taken(
+    pub(super) fn on_snapshot_ack(
         &mut self,
         from: NodeId,
         index: Index,
-        taken: u64,
-        piece: u64,
-        turn: &mut NodeTurn<'_, P>,
+        received: u64,
+        chunk_offset: u64,
+        ctx: &mut NodeContext<'_, P>,
     ) {
-        let now = turn.now;
-        let Some(progress) = self.progress_of(from) else { return };
-        progress.is_there(now);
-        if let Stage::Snapshot { snapshot, offset, since } = &mut progress.stage
-            && snapshot.mark.index == index
+        let now = ctx.now;
+        let Some(progress) = self.progress_mut(from) else { return };
+        progress.record_contact(now);
+        if let ProgressState::Snapshot { snapshot, offset, since } = &mut progress.state
+            && snapshot.last_included.index == index
         {
             // Only the reply to the latest chunk counts. The offset may decrease if the follower
             // restarted.
-            if piece == *offset && taken != *offset {
+            if chunk_offset == *offset && received != *offset {
                 *since = now;
-                *offset = taken;
-                self.send_piece(from, turn);
+                *offset = received;
+                self.send_snapshot_chunk(from, ctx);
             }
         }
     }
 
     #[cold]
-    pub(super) fn on_piece(
+    pub(super) fn on_snapshot_chunk(
         &mut self,
         from: NodeId,
-        mark: EntryId,
+        last_included: EntryId,
         offset: u64,
         bytes: u64,
         whole: Option<Rc<Snapshot<P>>>,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) {
-        if mark.index <= self.commit {
-            self.incoming = None;
-            self.acknowledge(from, self.commit, turn);
+        if last_included.index <= self.commit {
+            self.incoming_snapshot = None;
+            self.acknowledge(from, self.commit, ctx);
             return;
         }
-        if self.log.holds(mark) {
+        if self.log.contains(last_included) {
             // The log already covers the snapshot; keep the entries after it.
-            self.incoming = None;
-            self.commit_to(mark.index, None, turn);
-            self.acknowledge(from, mark.index, turn);
+            self.incoming_snapshot = None;
+            self.commit_to(last_included.index, None, ctx);
+            self.acknowledge(from, last_included.index, ctx);
             return;
         }
-        let have = self.incoming.filter(|incoming| incoming.mark == mark).map_or(0, |i| i.offset);
-        if offset > have {
+        let received = self
+            .incoming_snapshot
+            .filter(|incoming| incoming.last_included == last_included)
+            .map_or(0, |i| i.offset);
+        if offset > received {
             // A chunk is missing: tell the leader where to resume.
-            self.taken(from, mark, have, offset, turn);
+            self.send_snapshot_ack(from, last_included, received, offset, ctx);
             return;
         }
-        let have = have.max(offset + bytes);
+        let received = received.max(offset + bytes);
         match whole {
-            Some(snapshot) if offset + bytes >= have => self.install(from, &snapshot, turn),
+            Some(snapshot) if offset + bytes >= received => {
+                self.install_snapshot(from, &snapshot, ctx)
+            }
             _ => {
-                self.incoming = Some(Incoming { mark, offset: have });
-                self.taken(from, mark, have, offset, turn);
+                self.incoming_snapshot = Some(IncomingSnapshot { last_included, offset: received });
+                self.send_snapshot_ack(from, last_included, received, offset, ctx);
             }
         }
     }
 
-    fn taken(
+    fn send_snapshot_ack(
         &mut self,
         to: NodeId,
-        of: EntryId,
-        have: u64,
-        piece: u64,
-        turn: &mut NodeTurn<'_, P>,
+        last_included: EntryId,
+        received: u64,
+        chunk_offset: u64,
+        ctx: &mut NodeContext<'_, P>,
     ) {
-        self.say(to, Body::SnapshotTaken { index: of.index, offset: have, piece }, turn);
+        self.send(
+            to,
+            Body::SnapshotAck { index: last_included.index, offset: received, chunk_offset },
+            ctx,
+        );
     }
 
-    fn install(&mut self, from: NodeId, snapshot: &Rc<Snapshot<P>>, turn: &mut NodeTurn<'_, P>) {
-        let mark = snapshot.mark;
-        self.incoming = None;
-        turn.note(Note::Installed { mark, digest: snapshot.digest() });
-        self.log.restart(mark);
-        self.disk.appends.clear();
-        self.leading.stored = mark.index;
-        self.memberships = [(mark.index, snapshot.members.clone())].into();
-        self.note_members(turn);
-        self.commit = mark.index;
-        self.applied = mark.index;
-        turn.note(Note::Committed { upto: mark.index, counted: None });
+    fn install_snapshot(
+        &mut self,
+        from: NodeId,
+        snapshot: &Rc<Snapshot<P>>,
+        ctx: &mut NodeContext<'_, P>,
+    ) {
+        let last_included = snapshot.last_included;
+        self.incoming_snapshot = None;
+        ctx.trace(RaftEvent::SnapshotInstalled { last_included, digest: snapshot.digest() });
+        self.log.reset(last_included);
+        self.write_state.appends.clear();
+        self.leader_state.durable_index = last_included.index;
+        self.memberships = [(last_included.index, snapshot.members.clone())].into();
+        self.trace_membership(ctx);
+        self.commit = last_included.index;
+        self.applied = last_included.index;
+        ctx.trace(RaftEvent::Committed { upto: last_included.index, counted: None });
         self.snapshot = Some(snapshot.clone());
         self.installed = Some(snapshot.clone());
-        let hard = self.hard_if_dirty();
-        self.save(Write::Install(hard, snapshot.clone()));
-        self.acknowledge(from, mark.index, turn);
+        let hard_state = self.take_dirty_hard_state();
+        self.save(Write::Install(hard_state, snapshot.clone()));
+        self.acknowledge(from, last_included.index, ctx);
     }
 }

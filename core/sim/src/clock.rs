@@ -4,7 +4,7 @@
 //! wall clock adds an adjustable offset; IDs and timestamps use it. Both keep running while a node
 //! is down.
 
-use shardlab_base::{Span, Time};
+use shardlab_base::{Duration, Time};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Clock {
@@ -13,7 +13,7 @@ pub struct Clock {
     /// Monotonic minus true time at `since`, in microseconds.
     offset: i64,
     /// Wall minus monotonic time, in microseconds.
-    set: i64,
+    wall_offset: i64,
     /// Rate error in ppm; positive is fast.
     drift: i32,
 }
@@ -25,7 +25,7 @@ impl Clock {
     #[must_use]
     #[inline(always)]
     pub fn monotonic(&self, now: Time) -> Time {
-        Time(now.0.saturating_add_signed(self.drifted(now)))
+        Time(now.0.saturating_add_signed(self.monotonic_offset(now)))
     }
 
     #[must_use]
@@ -38,44 +38,46 @@ impl Clock {
     #[must_use]
     #[inline(always)]
     pub fn error(&self, now: Time) -> i64 {
-        self.drifted(now).saturating_add(self.set)
+        self.monotonic_offset(now).saturating_add(self.wall_offset)
     }
 
     /// How far the monotonic clock is ahead of true time, in microseconds.
     #[inline(always)]
-    fn drifted(&self, now: Time) -> i64 {
+    fn monotonic_offset(&self, now: Time) -> i64 {
         // Fast path: avoids a 128-bit division.
         if self.drift == 0 {
             return self.offset;
         }
-        self.drifting(now)
+        self.offset_with_drift(now)
     }
 
-    fn drifting(&self, now: Time) -> i64 {
-        let passed = i128::from(now.since(self.since).0);
-        let drifted = passed * i128::from(self.drift) / 1_000_000;
+    fn offset_with_drift(&self, now: Time) -> i64 {
+        let elapsed = i128::from(now.since(self.since).0);
+        let drifted = elapsed * i128::from(self.drift) / 1_000_000;
         (i128::from(self.offset) + drifted).clamp(i64::MIN.into(), i64::MAX.into()) as i64
     }
 
     /// Converts a local duration to true time, rounding up so that timers never fire early.
     #[must_use]
-    pub fn lasts(&self, span: Span) -> Span {
+    pub fn true_duration(&self, duration: Duration) -> Duration {
         if self.drift == 0 {
-            return span;
+            return duration;
         }
         let rate = (1_000_000 + i128::from(self.drift)) as u128;
-        Span((u128::from(span.0) * 1_000_000).div_ceil(rate).min(u128::from(u64::MAX)) as u64)
+        Duration(
+            (u128::from(duration.0) * 1_000_000).div_ceil(rate).min(u128::from(u64::MAX)) as u64
+        )
     }
 
-    pub fn run_at(&mut self, drift: i32, now: Time) {
-        self.offset = self.drifted(now);
+    pub fn set_drift(&mut self, drift: i32, now: Time) {
+        self.offset = self.monotonic_offset(now);
         self.since = now;
         self.drift = drift.clamp(-DRIFT_MAX, DRIFT_MAX);
     }
 
     /// Steps the wall clock, in microseconds.
     pub fn jump(&mut self, by: i64) {
-        self.set = self.set.saturating_add(by);
+        self.wall_offset = self.wall_offset.saturating_add(by);
     }
 
     /// Rate error in ppm.
@@ -90,12 +92,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fast_clock_gains_and_its_alarms_come_early() {
+    fn fast_clock_gains_and_fires_timers_early() {
         let mut clock = Clock::default();
-        clock.run_at(100_000, Time(1_000_000));
+        clock.set_drift(100_000, Time(1_000_000));
         assert_eq!(clock.monotonic(Time(2_000_000)), Time(2_100_000));
-        assert_eq!(clock.lasts(Span(110)), Span(100));
-        assert_eq!(clock.lasts(Span(1)), Span(1));
+        assert_eq!(clock.true_duration(Duration(110)), Duration(100));
+        assert_eq!(clock.true_duration(Duration(1)), Duration(1));
         clock.jump(-2_000_000);
         assert_eq!(clock.wall(Time(2_000_000)), Time(100_000));
         assert_eq!(clock.monotonic(Time(2_000_000)), Time(2_100_000));

@@ -25,7 +25,7 @@ pub mod world;
 
 pub use clock::Clock;
 pub use disk::DiskProfile;
-pub use network::{Change, LinkProfile};
-pub use network::{Cut, Network, Rule, Side, Sides};
-pub use trace::{Aside, Event, Fault, Kind, Loss, NO_CAUSE, Trace};
-pub use world::{Flight, Load, Meddling, Power, WorkChange, World};
+pub use network::{LinkChange, LinkProfile};
+pub use network::{LinkRule, Network, NetworkPartition, NodeSelector, SideNames};
+pub use trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind, Trace, Unhashed};
+pub use world::{CpuLoad, InFlightMessage, MessageFault, NodeCostChange, PowerState, World};

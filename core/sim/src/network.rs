@@ -6,11 +6,11 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
-use shardlab_base::{NodeId, Rng, Span, Spread, Time};
+use shardlab_base::{DelayDistribution, Duration, NodeId, Rng, Time};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkProfile {
-    pub latency: Spread,
+    pub latency: DelayDistribution,
     /// Bytes per second; 0 is unlimited. Excess traffic queues.
     pub bandwidth: u64,
     /// Probability in ppm.
@@ -20,18 +20,18 @@ pub struct LinkProfile {
     /// Probability in ppm that a message is exempt from FIFO order.
     pub reorder: u32,
     /// Delay multiplier in percent.
-    pub slow: u32,
+    pub slowdown: u32,
 }
 
 impl Default for LinkProfile {
     fn default() -> Self {
         Self {
-            latency: Spread::Uniform(Span::micros(500), Span::micros(1_500)),
+            latency: DelayDistribution::Uniform(Duration::micros(500), Duration::micros(1_500)),
             bandwidth: 100_000_000,
             loss: 0,
             duplicate: 0,
             reorder: 0,
-            slow: 100,
+            slowdown: 100,
         }
     }
 }
@@ -39,100 +39,100 @@ impl Default for LinkProfile {
 impl LinkProfile {
     /// Heuristic degradation score; higher is worse.
     #[must_use]
-    pub fn burden(&self) -> u32 {
-        let mishaps = self.loss.saturating_add(self.duplicate).saturating_add(self.reorder);
-        super::trace::Aside::burden(
-            self.latency.middle().scaled(self.slow).0,
+    pub fn severity(&self) -> u32 {
+        let fault_ppm = self.loss.saturating_add(self.duplicate).saturating_add(self.reorder);
+        super::trace::Unhashed::severity(
+            self.latency.median().scaled(self.slowdown).0,
             self.bandwidth,
-            mishaps,
+            fault_ppm,
         )
         .0
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Side {
-    These(Vec<NodeId>),
+pub enum NodeSelector {
+    Only(Vec<NodeId>),
     /// Includes nodes added later.
-    AllBut(Vec<NodeId>),
+    AllExcept(Vec<NodeId>),
 }
 
-impl Side {
+impl NodeSelector {
     /// Adds a new node to the explicit list.
     fn admit(&mut self, node: NodeId) {
-        let (Self::These(nodes) | Self::AllBut(nodes)) = self;
+        let (Self::Only(nodes) | Self::AllExcept(nodes)) = self;
         if !nodes.contains(&node) {
             nodes.push(node);
         }
     }
 
     #[must_use]
-    pub fn holds(&self, node: NodeId) -> bool {
+    pub fn contains(&self, node: NodeId) -> bool {
         match self {
-            Self::These(nodes) => nodes.contains(&node),
-            Self::AllBut(nodes) => !nodes.contains(&node),
+            Self::Only(nodes) => nodes.contains(&node),
+            Self::AllExcept(nodes) => !nodes.contains(&node),
         }
     }
 }
 
 /// A change to the behaviour of some links.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rule {
-    pub from: Side,
-    pub to: Side,
-    pub change: Change,
+pub struct LinkRule {
+    pub from: NodeSelector,
+    pub to: NodeSelector,
+    pub change: LinkChange,
 }
 
 /// Overrides for `LinkProfile`; `None` keeps the current value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Change {
-    pub latency: Option<Spread>,
+pub struct LinkChange {
+    pub latency: Option<DelayDistribution>,
     pub bandwidth: Option<u64>,
     pub loss: Option<u32>,
     pub duplicate: Option<u32>,
     pub reorder: Option<u32>,
-    pub slow: Option<u32>,
+    pub slowdown: Option<u32>,
 }
 
-impl Change {
+impl LinkChange {
     pub fn apply(&self, profile: &mut LinkProfile) {
         profile.latency = self.latency.unwrap_or(profile.latency);
         profile.bandwidth = self.bandwidth.unwrap_or(profile.bandwidth);
         profile.loss = self.loss.unwrap_or(profile.loss);
         profile.duplicate = self.duplicate.unwrap_or(profile.duplicate);
         profile.reorder = self.reorder.unwrap_or(profile.reorder);
-        profile.slow = self.slow.unwrap_or(profile.slow);
+        profile.slowdown = self.slowdown.unwrap_or(profile.slowdown);
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cut {
-    pub left: Side,
-    pub right: Side,
+pub struct NetworkPartition {
+    pub left: NodeSelector,
+    pub right: NodeSelector,
     /// Blocks only traffic from left to right.
     pub one_way: bool,
 }
 
-impl Cut {
-    fn stops(&self, from: NodeId, to: NodeId) -> bool {
-        self.left.holds(from) && self.right.holds(to)
-            || !self.one_way && self.right.holds(from) && self.left.holds(to)
+impl NetworkPartition {
+    fn blocks(&self, from: NodeId, to: NodeId) -> bool {
+        self.left.contains(from) && self.right.contains(to)
+            || !self.one_way && self.right.contains(from) && self.left.contains(to)
     }
 }
 
 /// The scenario names that define both sides of a rule or partition.
-pub type Sides<'n> = (&'n [String], &'n [String]);
+pub type SideNames<'n> = (&'n [String], &'n [String]);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Numbered {
+enum FaultIndex {
     Rule(usize),
-    Cut(usize),
+    Partition(usize),
 }
 
 /// Side names, retained so that they also match nodes added later.
 #[derive(Clone, Debug)]
-struct Named {
-    of: Numbered,
+struct NamedSides {
+    target: FaultIndex,
     first: Rc<[String]>,
     second: Rc<[String]>,
 }
@@ -141,27 +141,27 @@ struct Named {
 struct Link {
     rng: Rng,
     profile: LinkProfile,
-    cut: bool,
+    partitioned: bool,
     busy_until: Time,
     last_due: Time,
 }
 
 /// A network interface; serializes a node's traffic across all outgoing links.
 #[derive(Clone, Debug, Default)]
-struct Card {
+struct Nic {
     /// Bytes per second; 0 is unlimited.
     rate: u64,
     busy_until: Time,
-    line: VecDeque<Time>,
-    queue_most: u32,
+    departures: VecDeque<Time>,
+    peak_queue_len: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Passage {
+pub enum LinkOutcome {
     Arrives(Time),
-    Twice(Time, Time),
+    Duplicated(Time, Time),
     Lost,
-    Cut,
+    Partitioned,
 }
 
 /// All links, created lazily.
@@ -169,21 +169,21 @@ pub enum Passage {
 pub struct Network {
     seed: u64,
     base: LinkProfile,
-    rules: Vec<Rule>,
-    cuts: Vec<Cut>,
+    rules: Vec<LinkRule>,
+    partitions: Vec<NetworkPartition>,
     /// Shared between clones; rarely changes after startup.
-    named: Rc<Vec<Named>>,
-    names: Vec<u64>,
+    named: Rc<Vec<NamedSides>>,
+    stream_ids: Vec<u64>,
     /// One-based index into `links` by sender and receiver; 0 if absent. Rows are shared between
     /// clones, as the size is quadratic.
     table: Vec<Rc<[u32]>>,
     links: Vec<(NodeId, NodeId, Link)>,
     /// Empty until a NIC limit is set.
-    cards: Vec<Card>,
+    nics: Vec<Nic>,
 }
 
 /// How long a node's message to itself takes.
-const LOOPBACK: Span = Span::micros(20);
+const LOOPBACK: Duration = Duration::micros(20);
 
 impl Network {
     #[must_use]
@@ -192,25 +192,25 @@ impl Network {
             seed,
             base,
             rules: Vec::new(),
-            cuts: Vec::new(),
+            partitions: Vec::new(),
             named: Rc::default(),
-            names: Vec::new(),
+            stream_ids: Vec::new(),
             table: Vec::new(),
             links: Vec::new(),
-            cards: Vec::new(),
+            nics: Vec::new(),
         }
     }
 
     /// Adds a node; `stream_id` seeds the RNGs of its links.
-    pub fn add(&mut self, name: u64) {
-        self.names.push(name);
+    pub fn add(&mut self, stream_id: u64) {
+        self.stream_ids.push(stream_id);
         self.table.push(Rc::default());
     }
 
     /// Applies a rule and returns its index.
-    pub fn add_rule(&mut self, rule: Rule) -> u32 {
+    pub fn add_rule(&mut self, rule: LinkRule) -> u32 {
         for (from, to, link) in &mut self.links {
-            if rule.from.holds(*from) && rule.to.holds(*to) {
+            if rule.from.contains(*from) && rule.to.contains(*to) {
                 rule.change.apply(&mut link.profile);
             }
         }
@@ -219,92 +219,93 @@ impl Network {
     }
 
     /// Limits a node's total egress, in bytes per second.
-    pub fn set_card(&mut self, node: NodeId, rate: u64) {
-        if self.cards.len() <= node.index() {
-            self.cards.resize(node.index() + 1, Card::default());
+    pub fn set_nic_rate(&mut self, node: NodeId, rate: u64) {
+        if self.nics.len() <= node.index() {
+            self.nics.resize(node.index() + 1, Nic::default());
         }
-        self.cards[node.index()].rate = rate;
+        self.nics[node.index()].rate = rate;
     }
 
     /// Bytes per second; 0 is unlimited.
     #[must_use]
-    pub fn card(&self, node: NodeId) -> u64 {
-        self.cards.get(node.index()).map_or(0, |card| card.rate)
+    pub fn nic_rate(&self, node: NodeId) -> u64 {
+        self.nics.get(node.index()).map_or(0, |nic| nic.rate)
     }
 
     /// Includes the message being sent. `None` if the NIC was never limited.
     #[must_use]
-    pub fn card_queue(&self, node: NodeId) -> Option<u32> {
-        let card = self.cards.get(node.index())?;
-        (card.rate > 0 || card.queue_most > 0).then_some(card.queue_most)
+    pub fn nic_peak_queue_len(&self, node: NodeId) -> Option<u32> {
+        let nic = self.nics.get(node.index())?;
+        (nic.rate > 0 || nic.peak_queue_len > 0).then_some(nic.peak_queue_len)
     }
 
     /// Applies a partition and returns its index.
-    pub fn add_cut(&mut self, cut: Cut) -> u32 {
+    pub fn add_partition(&mut self, partition: NetworkPartition) -> u32 {
         for (from, to, link) in &mut self.links {
-            link.cut |= cut.stops(*from, *to);
+            link.partitioned |= partition.blocks(*from, *to);
         }
-        self.cuts.push(cut);
-        (self.cuts.len() - 1) as u32
+        self.partitions.push(partition);
+        (self.partitions.len() - 1) as u32
     }
 
     /// Records the side names of the latest rule.
     pub fn name_rule(&mut self, from: &[String], to: &[String]) {
-        if let Some(place) = self.rules.len().checked_sub(1) {
-            self.name(Numbered::Rule(place), from, to);
+        if let Some(index) = self.rules.len().checked_sub(1) {
+            self.record_names(FaultIndex::Rule(index), from, to);
         }
     }
 
     /// Records the side names of the latest partition.
-    pub fn name_cut(&mut self, left: &[String], right: &[String]) {
-        if let Some(place) = self.cuts.len().checked_sub(1) {
-            self.name(Numbered::Cut(place), left, right);
+    pub fn name_partition(&mut self, left: &[String], right: &[String]) {
+        if let Some(index) = self.partitions.len().checked_sub(1) {
+            self.record_names(FaultIndex::Partition(index), left, right);
         }
     }
 
     /// An active partition with its side names, which may be empty.
     #[must_use]
-    pub fn cut(&self, number: u32) -> Option<(&Cut, Sides<'_>)> {
+    pub fn partition(&self, number: u32) -> Option<(&NetworkPartition, SideNames<'_>)> {
         let at = number as usize;
-        Some((self.cuts.get(at)?, self.names_of(&Numbered::Cut(at))))
+        Some((self.partitions.get(at)?, self.names_of(&FaultIndex::Partition(at))))
     }
 
     /// A rule with its side names, which may be empty.
     #[must_use]
-    pub fn rule(&self, number: u32) -> Option<(&Rule, Sides<'_>)> {
+    pub fn rule(&self, number: u32) -> Option<(&LinkRule, SideNames<'_>)> {
         let at = number as usize;
-        Some((self.rules.get(at)?, self.names_of(&Numbered::Rule(at))))
+        Some((self.rules.get(at)?, self.names_of(&FaultIndex::Rule(at))))
     }
 
-    fn names_of(&self, of: &Numbered) -> Sides<'_> {
-        let named = self.named.iter().find(|named| named.of == *of);
+    fn names_of(&self, target: &FaultIndex) -> SideNames<'_> {
+        let named = self.named.iter().find(|named| named.target == *target);
         named.map_or((&[], &[]), |named| (&*named.first, &*named.second))
     }
 
-    fn name(&mut self, of: Numbered, first: &[String], second: &[String]) {
+    fn record_names(&mut self, target: FaultIndex, first: &[String], second: &[String]) {
         if !first.is_empty() || !second.is_empty() {
             let (first, second) = (first.into(), second.into());
-            Rc::make_mut(&mut self.named).push(Named { of, first, second });
+            Rc::make_mut(&mut self.named).push(NamedSides { target, first, second });
         }
     }
 
     /// Adds a new node to every rule and partition side that names it. The node must have no links
     /// yet.
-    pub fn admit(&mut self, node: NodeId, is_called: impl Fn(&str) -> bool) {
+    pub fn admit(&mut self, node: NodeId, has_name: impl Fn(&str) -> bool) {
         for named in &*self.named {
-            let sides = match named.of {
-                Numbered::Rule(at) => {
+            let sides = match named.target {
+                FaultIndex::Rule(at) => {
                     self.rules.get_mut(at).map(|rule| (&mut rule.from, &mut rule.to))
                 }
-                Numbered::Cut(at) => {
-                    self.cuts.get_mut(at).map(|cut| (&mut cut.left, &mut cut.right))
-                }
+                FaultIndex::Partition(at) => self
+                    .partitions
+                    .get_mut(at)
+                    .map(|partition| (&mut partition.left, &mut partition.right)),
             };
             let Some((first, second)) = sides else { continue };
-            if named.first.iter().any(|name| is_called(name)) {
+            if named.first.iter().any(|name| has_name(name)) {
                 first.admit(node);
             }
-            if named.second.iter().any(|name| is_called(name)) {
+            if named.second.iter().any(|name| has_name(name)) {
                 second.admit(node);
             }
         }
@@ -312,36 +313,37 @@ impl Network {
 
     /// Removes all partitions; link rules stay in effect.
     pub fn heal(&mut self) {
-        self.cuts.clear();
-        if self.named.iter().any(|named| matches!(named.of, Numbered::Cut(_))) {
-            Rc::make_mut(&mut self.named).retain(|named| matches!(named.of, Numbered::Rule(_)));
+        self.partitions.clear();
+        if self.named.iter().any(|named| matches!(named.target, FaultIndex::Partition(_))) {
+            Rc::make_mut(&mut self.named)
+                .retain(|named| matches!(named.target, FaultIndex::Rule(_)));
         }
         for (_, _, link) in &mut self.links {
-            link.cut = false;
+            link.partitioned = false;
         }
     }
 
     #[must_use]
-    pub fn cuts(&self) -> &[Cut] {
-        &self.cuts
+    pub fn partitions(&self) -> &[NetworkPartition] {
+        &self.partitions
     }
 
     #[must_use]
-    pub fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
-        self.cuts.iter().any(|cut| cut.stops(from, to))
+    pub fn is_partitioned(&self, from: NodeId, to: NodeId) -> bool {
+        self.partitions.iter().any(|partition| partition.blocks(from, to))
     }
 
     #[must_use]
     pub fn profile(&self, from: NodeId, to: NodeId) -> LinkProfile {
-        self.profile_by(u32::MAX, from, to)
+        self.profile_as_of(u32::MAX, from, to)
     }
 
     /// The link's profile under only the first `rules` rules.
     #[must_use]
-    pub fn profile_by(&self, rules: u32, from: NodeId, to: NodeId) -> LinkProfile {
+    pub fn profile_as_of(&self, rules: u32, from: NodeId, to: NodeId) -> LinkProfile {
         let mut profile = self.base;
         for rule in self.rules.iter().take(rules as usize) {
-            if rule.from.holds(from) && rule.to.holds(to) {
+            if rule.from.contains(from) && rule.to.contains(to) {
                 rule.change.apply(&mut profile);
             }
         }
@@ -350,66 +352,69 @@ impl Network {
 
     /// Slowdown of a node's outgoing links in percent; 100 unless the rule targets specific nodes.
     #[must_use]
-    pub fn slowness(&self, node: NodeId) -> u32 {
-        let of_all = |rule: &&Rule| rule.from.holds(node) && matches!(rule.to, Side::AllBut(_));
-        let mut known = self.rules.iter().rev().filter(of_all);
-        let last = known.find_map(|rule| Some((rule.change.slow?, &rule.from)));
-        last.filter(|(_, from)| matches!(from, Side::These(_))).map_or(100, |(slow, _)| slow)
+    pub fn slowdown(&self, node: NodeId) -> u32 {
+        let of_all = |rule: &&LinkRule| {
+            rule.from.contains(node) && matches!(rule.to, NodeSelector::AllExcept(_))
+        };
+        let mut rules = self.rules.iter().rev().filter(of_all);
+        let last = rules.find_map(|rule| Some((rule.change.slowdown?, &rule.from)));
+        last.filter(|(_, from)| matches!(from, NodeSelector::Only(_)))
+            .map_or(100, |(slowdown, _)| slowdown)
     }
 
     /// Cached partition check, used at delivery time.
-    pub fn stops(&mut self, from: NodeId, to: NodeId) -> bool {
-        !self.cuts.is_empty() && from != to && self.link(from, to).cut
+    pub fn blocks(&mut self, from: NodeId, to: NodeId) -> bool {
+        !self.partitions.is_empty() && from != to && self.link(from, to).partitioned
     }
 
-    pub fn pass(&mut self, now: Time, from: NodeId, to: NodeId, bytes: u64) -> Passage {
+    pub fn transmit(&mut self, now: Time, from: NodeId, to: NodeId, bytes: u64) -> LinkOutcome {
         if from == to {
-            return Passage::Arrives(now + LOOPBACK);
+            return LinkOutcome::Arrives(now + LOOPBACK);
         }
-        let through = match self.cards.get_mut(from.index()) {
-            Some(card) if card.rate > 0 => {
-                card.busy_until = now.max(card.busy_until) + Span::moving(bytes, card.rate);
-                while card.line.front().is_some_and(|left| *left <= now) {
-                    card.line.pop_front();
+        let departure = match self.nics.get_mut(from.index()) {
+            Some(nic) if nic.rate > 0 => {
+                nic.busy_until = now.max(nic.busy_until) + Duration::for_transfer(bytes, nic.rate);
+                while nic.departures.front().is_some_and(|left| *left <= now) {
+                    nic.departures.pop_front();
                 }
-                card.line.push_back(card.busy_until);
-                card.queue_most = card.queue_most.max(card.line.len() as u32);
-                card.busy_until
+                nic.departures.push_back(nic.busy_until);
+                nic.peak_queue_len = nic.peak_queue_len.max(nic.departures.len() as u32);
+                nic.busy_until
             }
             _ => now,
         };
         let link = self.link(from, to);
-        if link.cut {
-            return Passage::Cut;
+        if link.partitioned {
+            return LinkOutcome::Partitioned;
         }
-        let LinkProfile { latency, bandwidth, loss, duplicate, reorder, slow } = link.profile;
-        if link.rng.chance(loss) {
-            return Passage::Lost;
+        let LinkProfile { latency, bandwidth, loss, duplicate, reorder, slowdown } = link.profile;
+        if link.rng.bernoulli(loss) {
+            return LinkOutcome::Lost;
         }
-        let start = through.max(link.busy_until);
-        let sending = Span::moving(bytes, bandwidth);
-        link.busy_until = start + sending.scaled(slow);
-        let mut due = link.busy_until + latency.sample(&mut link.rng).scaled(slow);
-        if !link.rng.chance(reorder) {
+        let start = departure.max(link.busy_until);
+        let sending = Duration::for_transfer(bytes, bandwidth);
+        link.busy_until = start + sending.scaled(slowdown);
+        let mut due = link.busy_until + latency.sample(&mut link.rng).scaled(slowdown);
+        if !link.rng.bernoulli(reorder) {
             due = due.max(link.last_due);
             link.last_due = due;
         }
-        if link.rng.chance(duplicate) {
-            let again = link.busy_until + latency.sample(&mut link.rng).scaled(slow);
-            return Passage::Twice(due, again.max(due));
+        if link.rng.bernoulli(duplicate) {
+            let duplicate_due = link.busy_until + latency.sample(&mut link.rng).scaled(slowdown);
+            return LinkOutcome::Duplicated(due, duplicate_due.max(due));
         }
-        Passage::Arrives(due)
+        LinkOutcome::Arrives(due)
     }
 
     #[inline(always)]
     fn link(&mut self, from: NodeId, to: NodeId) -> &mut Link {
-        let known = self.table.as_slice()[from.index()].get(to.index()).copied().unwrap_or(0);
-        let place = if known > 0 { known as usize - 1 } else { self.make(from, to) };
-        &mut self.links.as_mut_slice()[place].2
+        let entry = self.table.as_slice()[from.index()].get(to.index()).copied().unwrap_or(0);
+        let index = if entry > 0 { entry as usize - 1 } else { self.create_link(from, to) };
+        &mut self.links.as_mut_slice()[index].2
     }
 
     #[cold]
-    fn make(&mut self, from: NodeId, to: NodeId) -> usize {
+    fn create_link(&mut self, from: NodeId, to: NodeId) -> usize {
         let row = &mut self.table[from.index()];
         if row.len() <= to.index() {
             let mut longer = row.to_vec();
@@ -417,11 +422,12 @@ impl Network {
             *row = longer.into();
         }
         Rc::make_mut(row)[to.index()] = self.links.len() as u32 + 1;
-        let name = mix(self.names[from.index()]).wrapping_add(self.names[to.index()]);
+        let stream_id =
+            mix(self.stream_ids[from.index()]).wrapping_add(self.stream_ids[to.index()]);
         let link = Link {
-            rng: Rng::derive(self.seed, mix(name)),
+            rng: Rng::derive(self.seed, mix(stream_id)),
             profile: self.profile(from, to),
-            cut: self.is_cut(from, to),
+            partitioned: self.is_partitioned(from, to),
             busy_until: Time::ZERO,
             last_due: Time::ZERO,
         };
@@ -435,65 +441,74 @@ mod tests {
     use super::*;
     use alloc::vec;
 
-    fn network(change: Change) -> Network {
+    fn network(change: LinkChange) -> Network {
         let mut network = Network::new(1, LinkProfile::default());
         for name in 0..3 {
             network.add(name);
         }
-        let everyone = Side::AllBut(vec![]);
-        network.add_rule(Rule { from: everyone.clone(), to: everyone, change });
+        let everyone = NodeSelector::AllExcept(vec![]);
+        network.add_rule(LinkRule { from: everyone.clone(), to: everyone, change });
         network
     }
 
     #[test]
     fn a_large_message_takes_its_time_and_delays_what_is_behind_it() {
-        let latency = Some(Spread::Constant(Span::millis(1)));
+        let latency = Some(DelayDistribution::Constant(Duration::millis(1)));
         let mut network =
-            network(Change { bandwidth: Some(1_000_000), latency, ..Change::default() });
+            network(LinkChange { bandwidth: Some(1_000_000), latency, ..LinkChange::default() });
         let (a, b) = (NodeId(0), NodeId(1));
-        assert_eq!(network.pass(Time(0), a, b, 500_000), Passage::Arrives(Time(501_000)));
-        assert_eq!(network.pass(Time(10), a, b, 1_000), Passage::Arrives(Time(502_000)));
-        assert_eq!(network.pass(Time(10), b, a, 1_000), Passage::Arrives(Time(2_010)));
+        assert_eq!(network.transmit(Time(0), a, b, 500_000), LinkOutcome::Arrives(Time(501_000)));
+        assert_eq!(network.transmit(Time(10), a, b, 1_000), LinkOutcome::Arrives(Time(502_000)));
+        assert_eq!(network.transmit(Time(10), b, a, 1_000), LinkOutcome::Arrives(Time(2_010)));
     }
 
     #[test]
-    fn a_card_sends_one_message_after_the_other_to_whichever_nodes() {
-        let latency = Some(Spread::Constant(Span::millis(1)));
-        let mut network = network(Change { bandwidth: Some(0), latency, ..Change::default() });
+    fn nic_serializes_across_links() {
+        let latency = Some(DelayDistribution::Constant(Duration::millis(1)));
+        let mut network =
+            network(LinkChange { bandwidth: Some(0), latency, ..LinkChange::default() });
         let (a, b, c) = (NodeId(0), NodeId(1), NodeId(2));
-        network.set_card(a, 1_000_000);
-        assert_eq!(network.pass(Time(0), a, b, 10_000), Passage::Arrives(Time(11_000)));
-        assert_eq!(network.pass(Time(0), a, c, 10_000), Passage::Arrives(Time(21_000)));
-        assert_eq!(network.pass(Time(15_000), a, b, 10_000), Passage::Arrives(Time(31_000)));
-        assert_eq!((network.card_queue(a), network.card_queue(b)), (Some(2), None));
+        network.set_nic_rate(a, 1_000_000);
+        assert_eq!(network.transmit(Time(0), a, b, 10_000), LinkOutcome::Arrives(Time(11_000)));
+        assert_eq!(network.transmit(Time(0), a, c, 10_000), LinkOutcome::Arrives(Time(21_000)));
+        assert_eq!(
+            network.transmit(Time(15_000), a, b, 10_000),
+            LinkOutcome::Arrives(Time(31_000))
+        );
+        assert_eq!((network.nic_peak_queue_len(a), network.nic_peak_queue_len(b)), (Some(2), None));
         // Other NICs are unlimited.
-        assert_eq!(network.pass(Time(0), b, c, 10_000), Passage::Arrives(Time(1_000)));
+        assert_eq!(network.transmit(Time(0), b, c, 10_000), LinkOutcome::Arrives(Time(1_000)));
     }
 
     #[test]
-    fn a_one_way_cut_stops_one_way_and_healing_mends_it() {
-        let mut network = network(Change::default());
+    fn one_way_partition_blocks_until_healed() {
+        let mut network = network(LinkChange::default());
         let (a, b, c) = (NodeId(0), NodeId(1), NodeId(2));
-        let left = Side::These(vec![a]);
-        network.add_cut(Cut { right: Side::AllBut(vec![a]), left, one_way: true });
-        assert_eq!(network.pass(Time(0), a, b, 10), Passage::Cut);
-        assert!(matches!(network.pass(Time(0), b, a, 10), Passage::Arrives(_)));
-        assert!(matches!(network.pass(Time(0), b, c, 10), Passage::Arrives(_)));
+        let left = NodeSelector::Only(vec![a]);
+        network.add_partition(NetworkPartition {
+            right: NodeSelector::AllExcept(vec![a]),
+            left,
+            one_way: true,
+        });
+        assert_eq!(network.transmit(Time(0), a, b, 10), LinkOutcome::Partitioned);
+        assert!(matches!(network.transmit(Time(0), b, a, 10), LinkOutcome::Arrives(_)));
+        assert!(matches!(network.transmit(Time(0), b, c, 10), LinkOutcome::Arrives(_)));
         network.heal();
-        assert!(matches!(network.pass(Time(0), a, b, 10), Passage::Arrives(_)));
+        assert!(matches!(network.transmit(Time(0), a, b, 10), LinkOutcome::Arrives(_)));
     }
 
     #[test]
     fn messages_keep_their_order_unless_the_link_may_reorder() {
-        let wild = Some(Spread::Uniform(Span::ZERO, Span::millis(100)));
+        let wild = Some(DelayDistribution::Uniform(Duration::ZERO, Duration::millis(100)));
         let order = |reorder| {
-            let change = Change { latency: wild, reorder: Some(reorder), ..Change::default() };
+            let change =
+                LinkChange { latency: wild, reorder: Some(reorder), ..LinkChange::default() };
             let mut network = network(change);
-            let dues: Vec<Passage> =
-                (0..50).map(|at| network.pass(Time(at), NodeId(0), NodeId(1), 1)).collect();
+            let dues: Vec<LinkOutcome> =
+                (0..50).map(|at| network.transmit(Time(at), NodeId(0), NodeId(1), 1)).collect();
             dues.windows(2)
                 .filter(|pair| match pair {
-                    [Passage::Arrives(one), Passage::Arrives(two)] => two < one,
+                    [LinkOutcome::Arrives(one), LinkOutcome::Arrives(two)] => two < one,
                     _ => true,
                 })
                 .count()

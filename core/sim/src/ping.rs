@@ -1,30 +1,30 @@
 //! A minimal ping-pong machine for simulator tests and benchmarks.
 
 use shardlab_base::hash::tagged;
-use shardlab_base::machine::{Input, Machine, Turn};
-use shardlab_base::{NodeId, Rng, Span};
+use shardlab_base::machine::{Context, Input, Machine};
+use shardlab_base::{Duration, NodeId, Rng};
 
 #[derive(Clone, Debug)]
 pub struct Ping {
     neighbour: NodeId,
-    every: Span,
-    heard: u32,
+    interval: Duration,
+    pongs: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct PingConfig {
     pub neighbour: NodeId,
     /// Zero sends the next ping as soon as the pong arrives.
-    pub every: Span,
+    pub interval: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Call {
+pub enum PingMessage {
     Ping(u32),
     Pong(u32),
 }
 
-tagged!(Call {
+tagged!(PingMessage {
     0 Ping(a),
     1 Pong(a),
 });
@@ -33,54 +33,54 @@ impl Machine for Ping {
     type Config = PingConfig;
     type Durable = u32;
     type Write = u32;
-    type Message = Call;
+    type Message = PingMessage;
     type Timer = ();
     type Request = u32;
     type Reply = u32;
-    type Note = u32;
+    type TraceEvent = u32;
 
-    fn boot(config: &PingConfig, durable: &u32, turn: &mut Turn<'_, Self>) -> Self {
-        turn.send(config.neighbour, Call::Ping(*durable));
-        if config.every > Span::ZERO {
-            turn.arm((), config.every);
+    fn boot(config: &PingConfig, durable: &u32, ctx: &mut Context<'_, Self>) -> Self {
+        ctx.send(config.neighbour, PingMessage::Ping(*durable));
+        if config.interval > Duration::ZERO {
+            ctx.set_timer((), config.interval);
         }
-        Self { neighbour: config.neighbour, every: config.every, heard: *durable }
+        Self { neighbour: config.neighbour, interval: config.interval, pongs: *durable }
     }
 
-    fn settle(durable: &mut u32, write: u32) {
+    fn apply_write(durable: &mut u32, write: u32) {
         *durable = write;
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match input {
-            Input::Message { from, message: Call::Ping(number) } => {
-                turn.send(from, Call::Pong(number));
+            Input::Message { from, message: PingMessage::Ping(number) } => {
+                ctx.send(from, PingMessage::Pong(number));
             }
-            Input::Message { from, message: Call::Pong(number) } => {
-                self.heard = self.heard.wrapping_add(1);
-                if self.every == Span::ZERO {
-                    turn.send(from, Call::Ping(number.wrapping_add(1)));
+            Input::Message { from, message: PingMessage::Pong(number) } => {
+                self.pongs = self.pongs.wrapping_add(1);
+                if self.interval == Duration::ZERO {
+                    ctx.send(from, PingMessage::Ping(number.wrapping_add(1)));
                 }
             }
             Input::Timer(()) => {
-                turn.send(self.neighbour, Call::Ping(self.heard));
-                turn.arm((), self.every);
+                ctx.send(self.neighbour, PingMessage::Ping(self.pongs));
+                ctx.set_timer((), self.interval);
             }
             // Request 0 writes nothing and replies once earlier writes complete.
             Input::Request { id, request: 0 } => {
-                turn.fence();
-                turn.reply(id, turn.landed);
+                ctx.fence();
+                ctx.reply(id, ctx.completed_writes);
             }
-            Input::WriteFailed(_) => turn.halt(),
+            Input::WriteFailed(_) => ctx.halt(),
             Input::Request { id, request } => {
-                turn.save(request);
-                turn.reply(id, request);
-                turn.note(request);
+                ctx.persist(request);
+                ctx.reply(id, request);
+                ctx.trace(request);
             }
         }
     }
 
-    fn tear(write: u32, _: &mut Rng) -> Option<u32> {
+    fn tear_write(write: u32, _: &mut Rng) -> Option<u32> {
         Some(write & 0xffff)
     }
 
@@ -93,7 +93,7 @@ impl Machine for Ping {
         4
     }
 
-    fn message_bytes(_: &Call) -> u64 {
+    fn message_bytes(_: &PingMessage) -> u64 {
         16
     }
 

@@ -6,11 +6,11 @@
 //! Hot paths index slices because `Vec` indexing is not inlined in size-optimized builds.
 
 use alloc::vec::Vec;
-use shardlab_base::{Span, Time};
+use shardlab_base::{Duration, Time};
 
 /// A priority queue by due time; ties are FIFO.
 #[derive(Clone, Debug)]
-pub struct Queue<T> {
+pub struct EventQueue<T> {
     heap: Vec<u128>,
     /// Keys that are not in the heap, the soonest last.
     near: Vec<u128>,
@@ -18,16 +18,16 @@ pub struct Queue<T> {
     horizon: Time,
     slab: Vec<Option<T>>,
     free: Vec<u32>,
-    count: u32,
+    next_seq: u32,
 }
 
 /// Four children a parent: half the levels of a binary heap, and neighbours in one cache line.
 const ARITY: usize = 4;
 /// Distance of `horizon` from the last popped item.
-const NEAR: Span = Span::millis(8);
+const NEAR: Duration = Duration::millis(8);
 const NEAR_MAX: usize = 32;
 
-impl<T> Default for Queue<T> {
+impl<T> Default for EventQueue<T> {
     fn default() -> Self {
         Self {
             heap: Vec::new(),
@@ -35,28 +35,28 @@ impl<T> Default for Queue<T> {
             horizon: Time::ZERO,
             slab: Vec::new(),
             free: Vec::new(),
-            count: 0,
+            next_seq: 0,
         }
     }
 }
 
-impl<T> Queue<T> {
+impl<T> EventQueue<T> {
     #[inline]
-    pub fn put(&mut self, due: Time, thing: T) {
+    pub fn push(&mut self, due: Time, item: T) {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.slab.push(None);
             (self.slab.len() - 1) as u32
         });
-        self.slab.as_mut_slice()[slot as usize].get_or_insert(thing);
-        self.enter(due, slot);
+        self.slab.as_mut_slice()[slot as usize].get_or_insert(item);
+        self.insert_key(due, slot);
     }
 
-    fn enter(&mut self, due: Time, slot: u32) {
-        let key = u128::from(due.0) << 64 | u128::from(self.count) << 32 | u128::from(slot);
-        self.count = self.count.wrapping_add(1);
+    fn insert_key(&mut self, due: Time, slot: u32) {
+        let key = u128::from(due.0) << 64 | u128::from(self.next_seq) << 32 | u128::from(slot);
+        self.next_seq = self.next_seq.wrapping_add(1);
         if due >= self.horizon || self.near.len() >= NEAR_MAX {
             self.heap.push(key);
-            return self.rise(self.heap.len() - 1);
+            return self.sift_up(self.heap.len() - 1);
         }
         let mut at = self.near.len();
         self.near.push(key);
@@ -69,18 +69,18 @@ impl<T> Queue<T> {
     }
 
     #[must_use]
-    pub fn due(&self) -> Option<Time> {
+    pub fn next_due(&self) -> Option<Time> {
         let time = |key: &u128| Time((key >> 64) as u64);
         Time::earlier(self.near.last().map(time), self.heap.first().map(time))
     }
 
     #[inline]
-    pub fn take(&mut self) -> Option<(Time, T)> {
+    pub fn pop(&mut self) -> Option<(Time, T)> {
         let key = match (self.near.last(), self.heap.first()) {
             (near, Some(&far)) if near.is_none_or(|near| far < *near) => {
                 let last = self.heap.pop()?;
                 if !self.heap.is_empty() {
-                    self.sink(last);
+                    self.sift_down(last);
                 }
                 far
             }
@@ -89,8 +89,8 @@ impl<T> Queue<T> {
         self.horizon = Time((key >> 64) as u64) + NEAR;
         let slot = key as u32;
         self.free.push(slot);
-        let thing = self.slab.as_mut_slice()[slot as usize].take()?;
-        Some((Time((key >> 64) as u64), thing))
+        let item = self.slab.as_mut_slice()[slot as usize].take()?;
+        Some((Time((key >> 64) as u64), item))
     }
 
     #[must_use]
@@ -100,8 +100,8 @@ impl<T> Queue<T> {
         keys.sort_unstable();
         keys.iter()
             .filter_map(|key| {
-                let thing = self.slab[*key as u32 as usize].as_ref()?;
-                Some((Time((key >> 64) as u64), thing))
+                let item = self.slab[*key as u32 as usize].as_ref()?;
+                Some((Time((key >> 64) as u64), item))
             })
             .collect()
     }
@@ -109,25 +109,28 @@ impl<T> Queue<T> {
     /// Iterates in arbitrary order.
     pub fn iter(&self) -> impl Iterator<Item = (Time, &T)> {
         self.near.iter().chain(&self.heap).filter_map(|key| {
-            let thing = self.slab[*key as u32 as usize].as_ref()?;
-            Some((Time((key >> 64) as u64), thing))
+            let item = self.slab[*key as u32 as usize].as_ref()?;
+            Some((Time((key >> 64) as u64), item))
         })
     }
 
     /// Removes the earliest item that matches `predicate`.
-    pub fn pluck(&mut self, mut wanted: impl FnMut(Time, &T) -> bool) -> Option<(Time, T)> {
+    pub fn remove_first(
+        &mut self,
+        mut predicate: impl FnMut(Time, &T) -> bool,
+    ) -> Option<(Time, T)> {
         self.heap.append(&mut self.near);
         // A sorted list is a heap.
         self.heap.sort_unstable();
         let at = self.heap.iter().position(|key| {
             self.slab[*key as u32 as usize]
                 .as_ref()
-                .is_some_and(|thing| wanted(Time((key >> 64) as u64), thing))
+                .is_some_and(|item| predicate(Time((key >> 64) as u64), item))
         })?;
         let key = self.heap.remove(at);
         self.free.push(key as u32);
-        let thing = self.slab[key as u32 as usize].take()?;
-        Some((Time((key >> 64) as u64), thing))
+        let item = self.slab[key as u32 as usize].take()?;
+        Some((Time((key >> 64) as u64), item))
     }
 
     #[must_use]
@@ -140,7 +143,7 @@ impl<T> Queue<T> {
         self.len() == 0
     }
 
-    fn rise(&mut self, mut at: usize) {
+    fn sift_up(&mut self, mut at: usize) {
         let heap = self.heap.as_mut_slice();
         let key = heap[at];
         while at > 0 {
@@ -154,7 +157,7 @@ impl<T> Queue<T> {
         heap[at] = key;
     }
 
-    fn sink(&mut self, key: u128) {
+    fn sift_down(&mut self, key: u128) {
         let heap = self.heap.as_mut_slice();
         let mut at = 0;
         let len = heap.len();
@@ -198,41 +201,41 @@ mod tests {
     use shardlab_base::Rng;
 
     #[test]
-    fn things_come_out_by_time_and_then_by_turn() {
+    fn pops_by_time_then_fifo() {
         let mut rng = Rng::derive(1, 1);
-        let mut queue = Queue::default();
+        let mut queue = EventQueue::default();
         for number in 0..2_000_u64 {
-            queue.put(Time(rng.below(50)), number);
-            if rng.chance(300_000) {
-                let _ = queue.take();
+            queue.push(Time(rng.below(50)), number);
+            if rng.bernoulli(300_000) {
+                let _ = queue.pop();
             }
         }
         let mut last = (Time::ZERO, 0);
-        while let Some((due, number)) = queue.take() {
+        while let Some((due, number)) = queue.pop() {
             assert!((due, number) >= last, "{due:?} {number} after {last:?}");
             last = (due, number);
         }
     }
 
     #[test]
-    fn what_is_near_and_what_is_far_come_out_as_from_one_sorted_list() {
+    fn matches_sorted_list() {
         let (mut rng, mut now) = (Rng::derive(1, 2), Time::ZERO);
-        let (mut queue, mut list) = (Queue::default(), Vec::new());
+        let (mut queue, mut list) = (EventQueue::default(), Vec::new());
         let mut was_full = false;
         for number in 0..5_000_u64 {
             // Alternate between growing and draining.
-            if rng.chance(if number % 400 < 200 { 800_000 } else { 200_000 }) {
-                let due = now + Span::millis(rng.below(16));
-                queue.put(due, number);
+            if rng.bernoulli(if number % 400 < 200 { 800_000 } else { 200_000 }) {
+                let due = now + Duration::millis(rng.below(16));
+                queue.push(due, number);
                 list.insert(list.partition_point(|it| *it < (due, number)), (due, number));
             } else if number % 97 == 0 {
                 let at = list.iter().position(|it| it.1 % 3 == 0);
-                assert_eq!(queue.pluck(|_, it| it % 3 == 0), at.map(|at| list.remove(at)));
+                assert_eq!(queue.remove_first(|_, it| it % 3 == 0), at.map(|at| list.remove(at)));
             } else {
-                now = queue.due().unwrap_or(now);
-                assert_eq!(queue.take(), (!list.is_empty()).then(|| list.remove(0)));
+                now = queue.next_due().unwrap_or(now);
+                assert_eq!(queue.pop(), (!list.is_empty()).then(|| list.remove(0)));
             }
-            assert_eq!(queue.due(), list.first().map(|it| it.0));
+            assert_eq!(queue.next_due(), list.first().map(|it| it.0));
             assert_eq!((queue.len(), queue.iter().count()), (list.len(), list.len()));
             was_full |= queue.near.len() == NEAR_MAX;
         }
@@ -240,13 +243,13 @@ mod tests {
     }
 
     #[test]
-    fn plucking_takes_the_soonest_that_fits_and_leaves_the_rest_in_order() {
-        let mut queue = Queue::default();
+    fn remove_first_preserves_order() {
+        let mut queue = EventQueue::default();
         for number in [5_u64, 3, 8, 4, 9, 1] {
-            queue.put(Time(number), number);
+            queue.push(Time(number), number);
         }
-        assert_eq!(queue.pluck(|_, number| number % 4 == 0), Some((Time(4), 4)));
-        let rest: Vec<u64> = core::iter::from_fn(|| queue.take()).map(|(_, n)| n).collect();
+        assert_eq!(queue.remove_first(|_, number| number % 4 == 0), Some((Time(4), 4)));
+        let rest: Vec<u64> = core::iter::from_fn(|| queue.pop()).map(|(_, n)| n).collect();
         assert_eq!(rest, [1, 3, 5, 8, 9]);
     }
 }

@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
-use shardlab_base::hash::{Digest, Fold};
+use shardlab_base::hash::{Digest, StableHasher};
 use shardlab_base::machine::{Machine, RequestId, WriteError};
 use shardlab_base::{NodeId, Time};
 
@@ -20,11 +20,11 @@ pub struct Event<M: Machine> {
     /// True time, unaffected by clock faults.
     pub at: Time,
     pub node: NodeId,
-    pub kind: Kind<M>,
+    pub kind: SimEventKind<M>,
 }
 
 #[derive(Clone, Debug)]
-pub enum Kind<M: Machine> {
+pub enum SimEventKind<M: Machine> {
     Sent {
         to: NodeId,
         bytes: u32,
@@ -37,10 +37,10 @@ pub enum Kind<M: Machine> {
     },
     /// Caused by the corresponding `Sent` event.
     Lost {
-        why: Loss,
+        reason: LossReason,
     },
-    Rang(M::Timer),
-    Landed {
+    TimerFired(M::Timer),
+    WriteCompleted {
         bytes: u32,
     },
     Requested {
@@ -52,17 +52,17 @@ pub enum Kind<M: Machine> {
         reply: M::Reply,
     },
     /// A protocol-level event emitted by a machine.
-    Noted(M::Note),
+    Traced(M::TraceEvent),
     Fault(Fault),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
-pub enum Loss {
+pub enum LossReason {
     /// Random packet loss.
-    Chance = 0,
+    Random = 0,
     /// Blocked by a partition.
-    Cut = 1,
+    Partitioned = 1,
     /// The receiver was down.
     Down = 2,
     /// Dropped explicitly by the scenario.
@@ -71,19 +71,19 @@ pub enum Loss {
 
 /// Event metadata that is excluded from the trace hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Aside(pub u32);
+pub struct Unhashed(pub u32);
 
-impl Aside {
+impl Unhashed {
     /// Combines delay (µs), the transfer time of 1 kB and the fault rate into a score. Useful only
     /// to detect that conditions got worse.
-    pub(super) fn burden(delay: u64, bandwidth: u64, mishaps: u32) -> Self {
-        let passage = 1_000_000_000_u64.checked_div(bandwidth).unwrap_or(0);
-        let all = delay.saturating_add(passage).saturating_add(mishaps.into());
-        Self(u32::try_from(all).unwrap_or(u32::MAX))
+    pub(super) fn severity(delay: u64, bandwidth: u64, fault_ppm: u32) -> Self {
+        let transfer_time = 1_000_000_000_u64.checked_div(bandwidth).unwrap_or(0);
+        let total = delay.saturating_add(transfer_time).saturating_add(fault_ppm.into());
+        Self(u32::try_from(total).unwrap_or(u32::MAX))
     }
 }
 
-impl core::hash::Hash for Aside {
+impl core::hash::Hash for Unhashed {
     fn hash<H: core::hash::Hasher>(&self, _: &mut H) {}
 }
 
@@ -98,7 +98,7 @@ pub enum Fault {
     Wiped,
     Corrupted,
     /// Torn writes are enabled for the node's next crash.
-    Loosened,
+    TearArmed,
     /// Outcome counts for in-flight writes after a crash with torn writes enabled, or after an I/O
     /// error.
     Torn {
@@ -113,7 +113,7 @@ pub enum Fault {
     Unsynced {
         writes: u32,
     },
-    ClockMoved {
+    ClockSkewed {
         /// By how many microseconds.
         by: i64,
     },
@@ -122,32 +122,32 @@ pub enum Fault {
         drift: i32,
     },
     /// A network partition began.
-    Cut {
+    Partitioned {
         number: u32,
     },
     /// All partitions were removed.
     Healed,
     /// A link rule was added.
     Network {
-        rule: Aside,
+        rule: Unhashed,
     },
     /// The disk profile changed, with severity scores before and after.
     Disk {
-        was: Aside,
-        is: Aside,
+        before: Unhashed,
+        after: Unhashed,
     },
     /// An in-flight message was delayed, in microseconds.
     Delayed {
         by: u64,
     },
     /// An in-flight message was duplicated.
-    Doubled,
+    Duplicated,
     /// An in-flight message was mutated, which is outside the protocols' fault model.
-    Edited,
+    Mutated,
     /// CPU cost or NIC rate changed, with severity scores before and after.
-    Work {
-        was: Aside,
-        is: Aside,
+    NodeCost {
+        before: Unhashed,
+        after: Unhashed,
     },
 }
 
@@ -158,21 +158,21 @@ tagged!(Fault {
     3 Resumed,
     4 Wiped,
     5 Corrupted,
-    6 Loosened,
+    6 TearArmed,
     7 Torn { lost, kept, torn },
     8 WriteFailed(a),
     9 Halted,
     10 Unsynced { writes },
-    11 ClockMoved { by },
+    11 ClockSkewed { by },
     12 ClockRate { drift },
-    13 Cut { number },
+    13 Partitioned { number },
     14 Healed,
     15 Network { rule },
-    16 Disk { was, is },
+    16 Disk { before, after },
     17 Delayed { by },
-    18 Doubled,
-    19 Edited,
-    20 Work { was, is },
+    18 Duplicated,
+    19 Mutated,
+    20 NodeCost { before, after },
 });
 
 impl<M: Machine> Event<M> {
@@ -185,51 +185,63 @@ impl<M: Machine> Event<M> {
 
 /// Takes the fields separately to avoid a store-forwarding stall on a freshly built event.
 #[inline(always)]
-pub(crate) fn digest<M: Machine>(at: Time, node: NodeId, cause: u32, kind: &Kind<M>) -> u64 {
-    let mut fold = head(at, node, cause);
+pub(crate) fn digest<M: Machine>(
+    at: Time,
+    node: NodeId,
+    cause: u32,
+    kind: &SimEventKind<M>,
+) -> u64 {
+    let mut hasher = hash_header(at, node, cause);
     match kind {
-        Kind::Sent { to, bytes, message } => return sent_digest(fold, *to, *bytes, message),
-        Kind::Delivered { from } => fold.write_u64(2 << 60 | u64::from(from.0)),
-        Kind::Lost { why } => fold.write_u64(3 << 60 | *why as u64),
-        Kind::Rang(timer) => {
-            fold.write_u64(4 << 60);
-            timer.digest(&mut fold);
+        SimEventKind::Sent { to, bytes, message } => {
+            return sent_digest(hasher, *to, *bytes, message);
         }
-        Kind::Landed { bytes } => fold.write_u64(5 << 60 | u64::from(*bytes)),
-        Kind::Requested { id, request } => {
-            fold.write_u64(6 << 60 | u64::from(id.0));
-            request.digest(&mut fold);
+        SimEventKind::Delivered { from } => hasher.write_u64(2 << 60 | u64::from(from.0)),
+        SimEventKind::Lost { reason } => hasher.write_u64(3 << 60 | *reason as u64),
+        SimEventKind::TimerFired(timer) => {
+            hasher.write_u64(4 << 60);
+            timer.digest(&mut hasher);
         }
-        Kind::Replied { id, reply } => {
-            fold.write_u64(7 << 60 | u64::from(id.0));
-            reply.hash(&mut fold);
+        SimEventKind::WriteCompleted { bytes } => hasher.write_u64(5 << 60 | u64::from(*bytes)),
+        SimEventKind::Requested { id, request } => {
+            hasher.write_u64(6 << 60 | u64::from(id.0));
+            request.digest(&mut hasher);
         }
-        Kind::Noted(note) => {
-            fold.write_u64(8 << 60);
-            note.digest(&mut fold);
+        SimEventKind::Replied { id, reply } => {
+            hasher.write_u64(7 << 60 | u64::from(id.0));
+            reply.hash(&mut hasher);
         }
-        Kind::Fault(fault) => {
-            fold.write_u64(9 << 60);
-            fault.hash(&mut fold);
+        SimEventKind::Traced(event) => {
+            hasher.write_u64(8 << 60);
+            event.digest(&mut hasher);
+        }
+        SimEventKind::Fault(fault) => {
+            hasher.write_u64(9 << 60);
+            fault.hash(&mut hasher);
         }
     }
-    fold.finish()
+    hasher.finish()
 }
 
 #[inline(always)]
-pub(super) fn head(at: Time, node: NodeId, cause: u32) -> Fold {
-    let mut fold = Fold::default();
-    fold.write_u64(at.0);
-    fold.write_u64(u64::from(node.0) << 32 | u64::from(cause));
-    fold
+pub(super) fn hash_header(at: Time, node: NodeId, cause: u32) -> StableHasher {
+    let mut hasher = StableHasher::default();
+    hasher.write_u64(at.0);
+    hasher.write_u64(u64::from(node.0) << 32 | u64::from(cause));
+    hasher
 }
 
 /// Completes the digest of a `Sent` event from `hash_header`.
 #[inline(always)]
-pub(super) fn sent_digest(mut fold: Fold, to: NodeId, bytes: u32, message: &impl Digest) -> u64 {
-    fold.write_u64(1 << 60 | u64::from(to.0) << 28 ^ u64::from(bytes));
-    message.digest(&mut fold);
-    fold.finish()
+pub(super) fn sent_digest(
+    mut hasher: StableHasher,
+    to: NodeId,
+    bytes: u32,
+    message: &impl Digest,
+) -> u64 {
+    hasher.write_u64(1 << 60 | u64::from(to.0) << 28 ^ u64::from(bytes));
+    message.digest(&mut hasher);
+    hasher.finish()
 }
 
 #[derive(Clone, Debug)]
@@ -239,7 +251,7 @@ pub struct Trace<M: Machine> {
 }
 
 /// Chunking bounds the unused capacity of a growing trace.
-const CHUNK: usize = 8_192;
+const CHUNK_LEN: usize = 8_192;
 
 /// A run is stopped when its trace reaches this length.
 pub const EVENTS_MAX: u32 = 1_000_000;
@@ -256,9 +268,9 @@ impl<M: Machine> Trace<M> {
     pub fn push(&mut self, event: Event<M>) {
         assert!(event.seq == self.len, "events are numbered in the order of the trace");
         match self.chunks.last_mut() {
-            Some(chunk) if chunk.len() < CHUNK => chunk.push(event),
+            Some(chunk) if chunk.len() < CHUNK_LEN => chunk.push(event),
             _ => {
-                let mut chunk = Vec::with_capacity(CHUNK);
+                let mut chunk = Vec::with_capacity(CHUNK_LEN);
                 chunk.push(event);
                 self.chunks.push(chunk);
             }
@@ -267,9 +279,9 @@ impl<M: Machine> Trace<M> {
     }
 
     pub fn append(&mut self, events: &mut Vec<Event<M>>) {
-        let follow = events.first().is_some_and(|first| first.seq == self.len);
+        let contiguous = events.first().is_some_and(|first| first.seq == self.len);
         match self.chunks.last_mut() {
-            Some(chunk) if follow && chunk.len() + events.len() <= CHUNK => {
+            Some(chunk) if contiguous && chunk.len() + events.len() <= CHUNK_LEN => {
                 self.len += events.len() as u32;
                 chunk.append(events);
             }
@@ -289,32 +301,32 @@ impl<M: Machine> Trace<M> {
 
     #[must_use]
     pub fn get(&self, seq: u32) -> Option<&Event<M>> {
-        self.chunks.get(seq as usize / CHUNK)?.get(seq as usize % CHUNK)
+        self.chunks.get(seq as usize / CHUNK_LEN)?.get(seq as usize % CHUNK_LEN)
     }
 
     pub fn since(&self, seq: u32) -> impl Iterator<Item = &Event<M>> {
-        let skip = seq as usize % CHUNK;
-        self.chunks.iter().skip(seq as usize / CHUNK).flatten().skip(skip)
+        let skip = seq as usize % CHUNK_LEN;
+        self.chunks.iter().skip(seq as usize / CHUNK_LEN).flatten().skip(skip)
     }
 
     pub fn truncate(&mut self, len: u32) {
         if len < self.len {
-            self.chunks.truncate((len as usize).div_ceil(CHUNK));
+            self.chunks.truncate((len as usize).div_ceil(CHUNK_LEN));
             if let Some(chunk) =
-                self.chunks.last_mut().filter(|_| !len.is_multiple_of(CHUNK as u32))
+                self.chunks.last_mut().filter(|_| !len.is_multiple_of(CHUNK_LEN as u32))
             {
-                chunk.truncate(len as usize % CHUNK);
+                chunk.truncate(len as usize % CHUNK_LEN);
             }
             self.len = len;
         }
     }
 
     #[must_use]
-    pub fn before(&self, moment: Time) -> u32 {
+    pub fn count_before(&self, time: Time) -> u32 {
         let (mut low, mut high) = (0, self.len);
         while low < high {
             let middle = low + (high - low) / 2;
-            if self.get(middle).is_some_and(|event| event.at < moment) {
+            if self.get(middle).is_some_and(|event| event.at < time) {
                 low = middle + 1;
             } else {
                 high = middle;

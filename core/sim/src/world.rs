@@ -1,27 +1,27 @@
 //! The simulator's event loop.
 
+mod cpu;
 mod fault;
-mod meddle;
 mod slot;
-mod work;
+mod tamper;
 
 use super::clock::Clock;
 use super::disk::{Disk, DiskProfile};
-use super::network::{LinkProfile, Network, Passage};
-use super::queue::Queue;
-use super::trace::{Event, Fault, Kind, Loss, NO_CAUSE};
+use super::network::{LinkOutcome, LinkProfile, Network};
+use super::queue::EventQueue;
+use super::trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+pub use cpu::{CpuLoad, NodeCostChange};
 use shardlab_base::hash::tagged;
-use shardlab_base::machine::{Effect, Input, Machine, RequestId, Turn, WriteError};
-use shardlab_base::{NodeId, Rng, Span, Time};
-use slot::{Held, Pending, Slot, TraceWriter};
-pub use work::{Load, WorkChange};
+use shardlab_base::machine::{Context, Effect, Input, Machine, RequestId, WriteError};
+use shardlab_base::{Duration, NodeId, Rng, Time};
+use slot::{NodeSlot, Pending, PendingWrite, TraceWriter};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
 #[repr(u8)]
-pub enum Power {
+pub enum PowerState {
     Up = 0,
     /// Timers and messages are buffered.
     Paused = 1,
@@ -29,27 +29,27 @@ pub enum Power {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Flight {
+pub struct InFlightMessage {
     /// Sequence number of the send event.
     pub sent: u32,
     pub from: NodeId,
     pub to: NodeId,
-    pub left: Time,
+    pub sent_at: Time,
     pub due: Time,
     pub bytes: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Meddling {
+pub enum MessageFault {
     Drop,
-    Delay(Span),
-    Double,
+    Delay(Duration),
+    Duplicate,
 }
 
-tagged!(Meddling {
+tagged!(MessageFault {
     0 Drop,
     1 Delay(a),
-    2 Double,
+    2 Duplicate,
 });
 
 /// A simulation. Methods append the events they produce to `out`.
@@ -57,8 +57,8 @@ tagged!(Meddling {
 pub struct World<M: Machine> {
     seed: u64,
     now: Time,
-    queue: Queue<Pending<M>>,
-    nodes: Vec<Slot<M>>,
+    queue: EventQueue<Pending<M>>,
+    nodes: Vec<NodeSlot<M>>,
     network: Network,
     trace: TraceWriter,
     requests: u32,
@@ -75,7 +75,7 @@ impl<M: Machine> World<M> {
         Self {
             seed,
             now: Time::ZERO,
-            queue: Queue::default(),
+            queue: EventQueue::default(),
             nodes: Vec::new(),
             network: Network::new(seed, links),
             trace: TraceWriter { seq: 0, hash: seed },
@@ -86,29 +86,29 @@ impl<M: Machine> World<M> {
     }
 
     /// Adds a stopped node. Its RNG depends on `stream_id`, not on its index.
-    pub fn add(&mut self, name: u64, config: M::Config, disk: DiskProfile) -> NodeId {
+    pub fn add(&mut self, stream_id: u64, config: M::Config, disk: DiskProfile) -> NodeId {
         let id = NodeId(self.nodes.len() as u32);
-        self.network.add(name);
-        self.nodes.push(Slot {
+        self.network.add(stream_id);
+        self.nodes.push(NodeSlot {
             durable: M::new_disk(&config),
             config,
             machine: None,
-            power: Power::Down,
-            life: 0,
-            rng: Rng::derive(self.seed, name),
+            power: PowerState::Down,
+            incarnation: 0,
+            rng: Rng::derive(self.seed, stream_id),
             clock: Clock::default(),
             disk: Disk::new(disk),
-            held: VecDeque::new(),
+            pending_writes: VecDeque::new(),
             unsynced: VecDeque::new(),
             writes: 0,
-            landed: 0,
-            loose: false,
-            alarms: Vec::new(),
-            alarm_count: 0,
-            waiting: Vec::new(),
-            desk: None,
-            slow: 100,
-            refused: None,
+            completed_writes: 0,
+            tear_on_crash: false,
+            timers: Vec::new(),
+            timer_seq: 0,
+            backlog: Vec::new(),
+            cpu: None,
+            slowdown: 100,
+            last_write_error: None,
         });
         id
     }
@@ -167,8 +167,8 @@ impl<M: Machine> World<M> {
     }
 
     #[must_use]
-    pub fn power(&self, node: NodeId) -> Power {
-        self.nodes.get(node.index()).map_or(Power::Down, |slot| slot.power)
+    pub fn power(&self, node: NodeId) -> PowerState {
+        self.nodes.get(node.index()).map_or(PowerState::Down, |slot| slot.power)
     }
 
     #[must_use]
@@ -177,26 +177,27 @@ impl<M: Machine> World<M> {
     }
 
     #[must_use]
-    pub fn unsafe_writes(&self, node: NodeId) -> usize {
+    pub fn undurable_writes(&self, node: NodeId) -> usize {
         self.nodes.get(node.index()).map_or(0, |slot| {
-            slot.held.iter().filter(|held| held.write.is_some()).count() + slot.unsynced.len()
+            slot.pending_writes.iter().filter(|pending| pending.write.is_some()).count()
+                + slot.unsynced.len()
         })
     }
 
     /// The durable state plus acknowledged but unsynced writes; `None` if there are no such writes.
     #[must_use]
-    pub fn claimed(&self, node: NodeId) -> Option<M::Durable> {
+    pub fn acknowledged_state(&self, node: NodeId) -> Option<M::Durable> {
         let slot = self.nodes.get(node.index()).filter(|slot| !slot.unsynced.is_empty())?;
         let mut durable = slot.durable.clone();
         for (_, write) in &slot.unsynced {
-            M::settle(&mut durable, write.clone());
+            M::apply_write(&mut durable, write.clone());
         }
         Some(durable)
     }
 
     #[must_use]
-    pub fn disk_queue(&self, node: NodeId) -> Option<u32> {
-        self.nodes.get(node.index()).map(|slot| slot.disk.queue_most())
+    pub fn disk_peak_queue_len(&self, node: NodeId) -> Option<u32> {
+        self.nodes.get(node.index()).map(|slot| slot.disk.peak_queue_len())
     }
 
     #[must_use]
@@ -204,70 +205,76 @@ impl<M: Machine> World<M> {
         &self.network
     }
 
-    pub fn flights(&self) -> impl Iterator<Item = (Flight, &M::Message)> {
+    pub fn in_flight(&self) -> impl Iterator<Item = (InFlightMessage, &M::Message)> {
         self.queue.iter().filter_map(|(due, pending)| flight(due, pending))
     }
 
     #[must_use]
-    pub fn due(&self) -> Option<Time> {
-        self.queue.due()
+    pub fn next_due(&self) -> Option<Time> {
+        self.queue.next_due()
     }
 
     /// Advances time. Panics if that would skip a scheduled event.
-    pub fn wait(&mut self, until: Time) {
-        assert!(self.due().is_none_or(|due| due >= until), "nothing that is due is skipped");
+    pub fn advance_to(&mut self, until: Time) {
+        assert!(self.next_due().is_none_or(|due| due >= until), "nothing that is due is skipped");
         self.now = self.now.max(until);
     }
 
     /// Processes the next scheduled event; returns false if there is none.
     pub fn step(&mut self, out: &mut Vec<Event<M>>) -> bool {
-        let Some((due, pending)) = self.queue.take() else { return false };
+        let Some((due, pending)) = self.queue.pop() else { return false };
         self.now = self.now.max(due);
         let slot = &mut self.nodes.as_mut_slice()[pending.node().index()];
-        if slot.power == Power::Paused {
-            slot.waiting.push(pending);
+        if slot.power == PowerState::Paused {
+            slot.backlog.push(pending);
             return true;
         }
         match pending {
             Pending::Arrival { from, to, sent, message, .. } => {
-                let why = if self.network.stops(from, to) {
-                    Some(Loss::Cut)
-                } else if slot.power == Power::Down {
-                    Some(Loss::Down)
+                let reason = if self.network.blocks(from, to) {
+                    Some(LossReason::Partitioned)
+                } else if slot.power == PowerState::Down {
+                    Some(LossReason::Down)
                 } else {
                     None
                 };
-                if let Some(why) = why {
-                    self.trace.write(out, self.now, to, sent, Kind::Lost { why });
-                } else if slot.desk.is_some() {
-                    self.line_up(to, from, sent, message);
+                if let Some(reason) = reason {
+                    self.trace.write(out, self.now, to, sent, SimEventKind::Lost { reason });
+                } else if slot.cpu.is_some() {
+                    self.enqueue_message(to, from, sent, message);
                 } else {
-                    let cause = self.trace.write(out, self.now, to, sent, Kind::Delivered { from });
-                    self.turn(to, cause, Input::Message { from, message }, out);
-                }
-            }
-            Pending::Alarm { node, life, timer, number, armed } => {
-                let place = slot.alarms.iter().position(|alarm| alarm.1 == number);
-                if let Some(place) = place.filter(|_| slot.life == life) {
-                    slot.alarms.swap_remove(place);
                     let cause =
-                        self.trace.write(out, self.now, node, armed, Kind::Rang(timer.clone()));
-                    self.turn(node, cause, Input::Timer(timer), out);
+                        self.trace.write(out, self.now, to, sent, SimEventKind::Delivered { from });
+                    self.dispatch(to, cause, Input::Message { from, message }, out);
                 }
             }
-            Pending::Landing { node, life } => {
-                if slot.life == life {
-                    self.land(node, out);
+            Pending::Timer { node, incarnation, timer, number, armed } => {
+                let index = slot.timers.iter().position(|entry| entry.1 == number);
+                if let Some(index) = index.filter(|_| slot.incarnation == incarnation) {
+                    slot.timers.swap_remove(index);
+                    let cause = self.trace.write(
+                        out,
+                        self.now,
+                        node,
+                        armed,
+                        SimEventKind::TimerFired(timer.clone()),
+                    );
+                    self.dispatch(node, cause, Input::Timer(timer), out);
                 }
             }
-            Pending::Synced { life, number, .. } => {
-                if slot.life == life {
+            Pending::WriteDone { node, incarnation } => {
+                if slot.incarnation == incarnation {
+                    self.complete_write(node, out);
+                }
+            }
+            Pending::Synced { incarnation, number, .. } => {
+                if slot.incarnation == incarnation {
                     sync(slot, number);
                 }
             }
-            Pending::Worked { node, number } => self.worked(node, number, out),
-            Pending::Order { node, id, request, cause } => {
-                self.turn(node, cause, Input::Request { id, request: *request }, out);
+            Pending::CpuDone { node, number } => self.finish_processing(node, number, out),
+            Pending::Request { node, id, request, cause } => {
+                self.dispatch(node, cause, Input::Request { id, request: *request }, out);
             }
         }
         true
@@ -275,18 +282,18 @@ impl<M: Machine> World<M> {
 
     /// Boots a node if it is down.
     pub fn start(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
-        if self.power(node) != Power::Down {
+        if self.power(node) != PowerState::Down {
             return;
         }
-        let cause = self.fault(node, Fault::Started, out);
+        let cause = self.record_fault(node, Fault::Started, out);
         let slot = &mut self.nodes[node.index()];
-        slot.power = Power::Up;
-        slot.landed = 0;
-        slot.refused = None;
+        slot.power = PowerState::Up;
+        slot.completed_writes = 0;
+        slot.last_write_error = None;
         let now = slot.clock.monotonic(self.now);
-        let mut turn = Turn::new(node, now, &mut slot.rng, &mut self.effects);
-        turn.wall = slot.clock.wall(self.now);
-        slot.machine = Some(M::boot(&slot.config, &slot.durable, &mut turn));
+        let mut ctx = Context::new(node, now, &mut slot.rng, &mut self.effects);
+        ctx.wall = slot.clock.wall(self.now);
+        slot.machine = Some(M::boot(&slot.config, &slot.durable, &mut ctx));
         self.apply(node, cause, out);
     }
 
@@ -297,8 +304,8 @@ impl<M: Machine> World<M> {
 
     /// The latest write error since boot.
     #[must_use]
-    pub fn refused(&self, node: NodeId) -> Option<WriteError> {
-        self.nodes.get(node.index())?.refused
+    pub fn last_write_error(&self, node: NodeId) -> Option<WriteError> {
+        self.nodes.get(node.index())?.last_write_error
     }
 
     /// Submits a request. A node that is down never replies.
@@ -310,43 +317,45 @@ impl<M: Machine> World<M> {
     ) -> RequestId {
         let id = RequestId(self.requests);
         self.requests += 1;
-        let kind = Kind::Requested { id, request: Box::new(request.clone()) };
+        let kind = SimEventKind::Requested { id, request: Box::new(request.clone()) };
         let cause = self.trace.write(out, self.now, node, NO_CAUSE, kind);
         match self.power(node) {
-            Power::Up | Power::Paused if self.has_queued_request(node) => {
-                let order = Pending::Order { node, id, request: Box::new(request), cause };
-                self.queue.put(self.now, order);
+            PowerState::Up | PowerState::Paused if self.has_queued_request(node) => {
+                let pending = Pending::Request { node, id, request: Box::new(request), cause };
+                self.queue.push(self.now, pending);
             }
-            Power::Up => self.turn(node, cause, Input::Request { id, request }, out),
-            Power::Paused => {
-                let order = Pending::Order { node, id, request: Box::new(request), cause };
-                self.nodes[node.index()].waiting.push(order);
+            PowerState::Up => self.dispatch(node, cause, Input::Request { id, request }, out),
+            PowerState::Paused => {
+                let pending = Pending::Request { node, id, request: Box::new(request), cause };
+                self.nodes[node.index()].backlog.push(pending);
             }
-            Power::Down => {}
+            PowerState::Down => {}
         }
         id
     }
 
     /// Whether a node has just resumed with buffered requests, which a new one must not overtake.
     fn has_queued_request(&self, node: NodeId) -> bool {
-        let is_request = |it: &Pending<M>| matches!(it, Pending::Order { .. }) && it.node() == node;
-        self.due() == Some(self.now) && self.queue.iter().any(|(_, pending)| is_request(pending))
+        let is_request =
+            |it: &Pending<M>| matches!(it, Pending::Request { .. }) && it.node() == node;
+        self.next_due() == Some(self.now)
+            && self.queue.iter().any(|(_, pending)| is_request(pending))
     }
 
     /// Records a trace event that no machine emitted.
-    pub fn note(&mut self, node: NodeId, note: M::Note, out: &mut Vec<Event<M>>) {
-        self.trace.write(out, self.now, node, NO_CAUSE, Kind::Noted(note));
+    pub fn record(&mut self, node: NodeId, record: M::TraceEvent, out: &mut Vec<Event<M>>) {
+        self.trace.write(out, self.now, node, NO_CAUSE, SimEventKind::Traced(record));
     }
 
     #[inline]
-    fn turn(&mut self, node: NodeId, cause: u32, input: Input<M>, out: &mut Vec<Event<M>>) {
+    fn dispatch(&mut self, node: NodeId, cause: u32, input: Input<M>, out: &mut Vec<Event<M>>) {
         let slot = &mut self.nodes.as_mut_slice()[node.index()];
         if let Some(machine) = &mut slot.machine {
             let now = slot.clock.monotonic(self.now);
-            let mut turn = Turn::new(node, now, &mut slot.rng, &mut self.effects);
-            turn.wall = slot.clock.wall(self.now);
-            turn.landed = slot.landed;
-            machine.step(input, &mut turn);
+            let mut ctx = Context::new(node, now, &mut slot.rng, &mut self.effects);
+            ctx.wall = slot.clock.wall(self.now);
+            ctx.completed_writes = slot.completed_writes;
+            machine.step(input, &mut ctx);
             if !self.effects.is_empty() {
                 self.apply(node, cause, out);
             }
@@ -354,46 +363,47 @@ impl<M: Machine> World<M> {
     }
 
     /// Replaces any equal timer.
-    fn arm(&mut self, node: NodeId, timer: M::Timer, due: Time, armed: u32) {
+    fn set_timer(&mut self, node: NodeId, timer: M::Timer, due: Time, armed: u32) {
         let slot = &mut self.nodes[node.index()];
-        slot.alarm_count = slot.alarm_count.wrapping_add(1);
-        let number = slot.alarm_count;
-        match slot.alarms.iter_mut().find(|alarm| alarm.0 == timer) {
-            Some(alarm) => alarm.1 = number,
-            None => slot.alarms.push((timer.clone(), number)),
+        slot.timer_seq = slot.timer_seq.wrapping_add(1);
+        let number = slot.timer_seq;
+        match slot.timers.iter_mut().find(|entry| entry.0 == timer) {
+            Some(entry) => entry.1 = number,
+            None => slot.timers.push((timer.clone(), number)),
         }
-        let life = slot.life;
-        self.queue.put(due, Pending::Alarm { node, life, timer, number, armed });
+        let incarnation = slot.incarnation;
+        self.queue.push(due, Pending::Timer { node, incarnation, timer, number, armed });
     }
 
-    fn land(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
+    fn complete_write(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let slot = &mut self.nodes[node.index()];
-        let Some(held) = slot.held.pop_front() else { return };
-        let Held { write, rest, cause, bytes, lie, fails } = held;
-        let Some(write) = write else { return self.release(node, cause, rest, out) };
-        if let Some(why) = fails {
-            slot.refused = Some(why);
-            let fault = Kind::Fault(Fault::WriteFailed(why));
+        let Some(pending) = slot.pending_writes.pop_front() else { return };
+        let PendingWrite { write, deferred, cause, bytes, delayed_sync, error } = pending;
+        let Some(write) = write else { return self.release(node, cause, deferred, out) };
+        if let Some(reason) = error {
+            slot.last_write_error = Some(reason);
+            let fault = SimEventKind::Fault(Fault::WriteFailed(reason));
             let cause = self.trace.write(out, self.now, node, cause, fault);
-            if why == WriteError::Failed {
-                self.scatter(node, cause, core::iter::once(write), out);
+            if reason == WriteError::Failed {
+                self.tear_writes(node, cause, core::iter::once(write), out);
             }
-            return self.turn(node, cause, Input::WriteFailed(why), out);
+            return self.dispatch(node, cause, Input::WriteFailed(reason), out);
         }
-        slot.landed = slot.landed.wrapping_add(1);
-        match lie {
+        slot.completed_writes = slot.completed_writes.wrapping_add(1);
+        match delayed_sync {
             None => {
                 sync(slot, u32::MAX);
-                M::settle(&mut slot.durable, write);
+                M::apply_write(&mut slot.durable, write);
             }
-            Some((number, safe)) => {
+            Some((number, durable_at)) => {
                 slot.unsynced.push_back((number, write));
-                let life = slot.life;
-                self.queue.put(safe, Pending::Synced { node, life, number });
+                let incarnation = slot.incarnation;
+                self.queue.push(durable_at, Pending::Synced { node, incarnation, number });
             }
         }
-        let cause = self.trace.write(out, self.now, node, cause, Kind::Landed { bytes });
-        self.release(node, cause, rest, out);
+        let cause =
+            self.trace.write(out, self.now, node, cause, SimEventKind::WriteCompleted { bytes });
+        self.release(node, cause, deferred, out);
     }
 
     /// Executes the effects deferred behind a write or fence.
@@ -401,17 +411,17 @@ impl<M: Machine> World<M> {
         &mut self,
         node: NodeId,
         cause: u32,
-        mut held: Vec<Effect<M>>,
+        mut deferred: Vec<Effect<M>>,
         out: &mut Vec<Event<M>>,
     ) {
-        core::mem::swap(&mut self.effects, &mut held);
+        core::mem::swap(&mut self.effects, &mut deferred);
         if self.spare.len() < SPARE_MAX {
-            self.spare.push(held);
+            self.spare.push(deferred);
         }
-        self.carry_out(node, cause, out);
+        self.execute_effects(node, cause, out);
     }
 
-    fn hold_back(&mut self) -> Vec<Effect<M>> {
+    fn defer_effects(&mut self) -> Vec<Effect<M>> {
         core::mem::replace(&mut self.effects, self.spare.pop().unwrap_or_default())
     }
 
@@ -420,11 +430,11 @@ impl<M: Machine> World<M> {
         if self.effects.len() > 1 {
             self.effects.reverse();
         }
-        self.carry_out(node, cause, out);
+        self.execute_effects(node, cause, out);
     }
 
     /// Drains `effects`, which is in reverse order.
-    fn carry_out(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
+    fn execute_effects(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         while let Some(effect) = self.effects.pop() {
             match effect {
                 Effect::Send { to, message } => {
@@ -433,71 +443,96 @@ impl<M: Machine> World<M> {
                     let bytes = size.min(u64::from(u32::MAX)) as u32;
                     let sent =
                         self.trace.write_sent(out, (now, node, cause), (to, bytes, &message));
-                    let known = to.index() < self.nodes.len();
-                    let passage =
-                        if known { self.network.pass(now, node, to, size) } else { Passage::Lost };
+                    let exists = to.index() < self.nodes.len();
+                    let outcome = if exists {
+                        self.network.transmit(now, node, to, size)
+                    } else {
+                        LinkOutcome::Lost
+                    };
                     let arrival =
-                        Pending::Arrival { from: node, to, sent, left: now, bytes, message };
-                    match passage {
-                        Passage::Arrives(due) => self.queue.put(due, arrival),
-                        Passage::Twice(one, two) => {
-                            self.queue.put(one, arrival.clone());
-                            self.queue.put(two, arrival);
+                        Pending::Arrival { from: node, to, sent, sent_at: now, bytes, message };
+                    match outcome {
+                        LinkOutcome::Arrives(due) => self.queue.push(due, arrival),
+                        LinkOutcome::Duplicated(one, two) => {
+                            self.queue.push(one, arrival.clone());
+                            self.queue.push(two, arrival);
                         }
-                        Passage::Lost => {
-                            let why = Loss::Chance;
-                            self.trace.write(out, now, to, sent, Kind::Lost { why });
+                        LinkOutcome::Lost => {
+                            let reason = LossReason::Random;
+                            self.trace.write(out, now, to, sent, SimEventKind::Lost { reason });
                         }
-                        Passage::Cut => {
-                            let why = Loss::Cut;
-                            self.trace.write(out, now, to, sent, Kind::Lost { why });
+                        LinkOutcome::Partitioned => {
+                            let reason = LossReason::Partitioned;
+                            self.trace.write(out, now, to, sent, SimEventKind::Lost { reason });
                         }
                     }
                 }
-                Effect::Arm { timer, after } => {
-                    let due = self.now + self.nodes[node.index()].clock.lasts(after);
-                    self.arm(node, timer, due, cause);
+                Effect::SetTimer { timer, after } => {
+                    let due = self.now + self.nodes[node.index()].clock.true_duration(after);
+                    self.set_timer(node, timer, due, cause);
                 }
-                Effect::Fetch { timer, bytes } => {
+                Effect::ReadDisk { timer, bytes } => {
                     let slot = &mut self.nodes[node.index()];
-                    let due = slot.disk.read(self.now, bytes, slot.slow, &mut slot.rng);
-                    self.arm(node, timer, due, cause);
+                    let due = slot.disk.read(self.now, bytes, slot.slowdown, &mut slot.rng);
+                    self.set_timer(node, timer, due, cause);
                 }
-                Effect::Disarm(timer) => {
-                    self.nodes[node.index()].alarms.retain(|alarm| alarm.0 != timer);
+                Effect::CancelTimer(timer) => {
+                    self.nodes[node.index()].timers.retain(|entry| entry.0 != timer);
                 }
-                Effect::Save(write) => {
-                    let rest = self.hold_back();
+                Effect::Persist(write) => {
+                    let deferred = self.defer_effects();
                     let slot = &mut self.nodes[node.index()];
                     let bytes = M::write_bytes(&write);
-                    let size = (bytes, M::write_places(&write));
-                    let landing = slot.disk.write(self.now, size, slot.slow, &mut slot.rng);
+                    let size = (bytes, M::write_seeks(&write));
+                    let timing = slot.disk.write(self.now, size, slot.slowdown, &mut slot.rng);
                     slot.writes = slot.writes.wrapping_add(1) & (u32::MAX >> 1);
-                    let lie = slot.disk.profile.lie.map(|_| (slot.writes, landing.safe));
-                    let fails = slot.fails(bytes);
+                    let delayed_sync =
+                        slot.disk.profile.durability_lag.map(|_| (slot.writes, timing.durable_at));
+                    let error = slot.check_write(bytes);
                     let bytes = bytes.min(u64::from(u32::MAX)) as u32;
                     let write = Some(write);
-                    slot.held.push_back(Held { write, rest, cause, bytes, lie, fails });
-                    let life = slot.life;
-                    self.queue.put(landing.answered, Pending::Landing { node, life });
+                    slot.pending_writes.push_back(PendingWrite {
+                        write,
+                        deferred,
+                        cause,
+                        bytes,
+                        delayed_sync,
+                        error,
+                    });
+                    let incarnation = slot.incarnation;
+                    self.queue.push(timing.acked_at, Pending::WriteDone { node, incarnation });
                     return;
                 }
                 Effect::Fence => {
-                    if !self.nodes[node.index()].held.is_empty() {
-                        let rest = self.hold_back();
+                    if !self.nodes[node.index()].pending_writes.is_empty() {
+                        let deferred = self.defer_effects();
                         let slot = &mut self.nodes[node.index()];
-                        let (due, life) = (slot.disk.answered(), slot.life);
-                        let (write, lie, fails) = (None, None, None);
-                        slot.held.push_back(Held { write, rest, cause, bytes: 0, lie, fails });
-                        self.queue.put(due.max(self.now), Pending::Landing { node, life });
+                        let (due, incarnation) = (slot.disk.acked_at(), slot.incarnation);
+                        let (write, delayed_sync, error) = (None, None, None);
+                        slot.pending_writes.push_back(PendingWrite {
+                            write,
+                            deferred,
+                            cause,
+                            bytes: 0,
+                            delayed_sync,
+                            error,
+                        });
+                        self.queue
+                            .push(due.max(self.now), Pending::WriteDone { node, incarnation });
                         return;
                     }
                 }
                 Effect::Reply { id, reply } => {
-                    self.trace.write(out, self.now, node, cause, Kind::Replied { id, reply });
+                    self.trace.write(
+                        out,
+                        self.now,
+                        node,
+                        cause,
+                        SimEventKind::Replied { id, reply },
+                    );
                 }
-                Effect::Note(note) => {
-                    self.trace.write(out, self.now, node, cause, Kind::Noted(note));
+                Effect::Trace(note) => {
+                    self.trace.write(out, self.now, node, cause, SimEventKind::Traced(note));
                 }
                 Effect::Halt => {
                     self.effects.clear();
@@ -510,19 +545,25 @@ impl<M: Machine> World<M> {
 }
 
 /// Makes acknowledged writes durable, up to and including number `upto`.
-fn sync<M: Machine>(slot: &mut Slot<M>, upto: u32) {
+fn sync<M: Machine>(slot: &mut NodeSlot<M>, upto: u32) {
     while slot.unsynced.front().is_some_and(|(number, _)| *number <= upto) {
         if let Some((_, write)) = slot.unsynced.pop_front() {
-            M::settle(&mut slot.durable, write);
+            M::apply_write(&mut slot.durable, write);
         }
     }
 }
 
-fn flight<M: Machine>(due: Time, pending: &Pending<M>) -> Option<(Flight, &M::Message)> {
+fn flight<M: Machine>(due: Time, pending: &Pending<M>) -> Option<(InFlightMessage, &M::Message)> {
     match pending {
-        Pending::Arrival { from, to, sent, left, bytes, message } => {
-            let flight =
-                Flight { sent: *sent, from: *from, to: *to, left: *left, due, bytes: *bytes };
+        Pending::Arrival { from, to, sent, sent_at, bytes, message } => {
+            let flight = InFlightMessage {
+                sent: *sent,
+                from: *from,
+                to: *to,
+                sent_at: *sent_at,
+                due,
+                bytes: *bytes,
+            };
             Some((flight, message))
         }
         _ => None,

@@ -1,12 +1,12 @@
 //! Definitions of tables, views and indexes.
 
 use super::dialect::Dialect;
-use super::parse::ast::{Name, Named, Query};
-use super::parse::statement::{IndexScope, Orphan};
-use super::partial::Partial;
-use super::problem::{Outcome, Problem};
-use super::shard::{Rule, Sharding};
-use super::step::{Code, Keys};
+use super::error::{SqlError, SqlResult};
+use super::executor::{KeyInterner, PhysicalExpr};
+use super::parse::ast::{Cte, Ident, Query};
+use super::parse::statement::{IndexScope, ReferentialAction};
+use super::partial_index::IndexPredicate;
+use super::shard::{Sharding, ShardingRule};
 use super::value::{Row, Type, Value};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -19,7 +19,7 @@ pub struct Catalog {
     pub tables: BTreeMap<String, Rc<Table>>,
     pub views: BTreeMap<String, Rc<View>>,
     /// CTEs of the INSERT, UPDATE or DELETE being bound.
-    pub with: Vec<Named>,
+    pub statement_ctes: Vec<Cte>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -29,32 +29,32 @@ pub struct Table {
     /// Includes the primary key.
     pub indexes: Vec<Index>,
     /// CHECK constraints, as SQL text and compiled. Only FALSE violates one; NULL passes.
-    pub checks: Vec<(String, Code)>,
-    pub foreign: Vec<Foreign>,
+    pub checks: Vec<(String, PhysicalExpr)>,
+    pub foreign_keys: Vec<ForeignKeyConstraint>,
     pub sharding: Sharding,
     /// The column that aliases the row ID, like SQLite's INTEGER PRIMARY KEY.
-    pub numbered: Option<usize>,
+    pub rowid_alias: Option<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Foreign {
+pub struct ForeignKeyConstraint {
     pub name: String,
     pub columns: Vec<usize>,
     /// The referenced table.
     pub table: String,
-    pub targets: Vec<usize>,
-    pub on_delete: Orphan,
-    pub on_update: Orphan,
+    pub referenced_columns: Vec<usize>,
+    pub on_delete: ReferentialAction,
+    pub on_update: ReferentialAction,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Column {
     pub name: String,
-    pub kind: Type,
-    pub required: bool,
+    pub data_type: Type,
+    pub not_null: bool,
     pub default: Value,
     /// Whether the default is the next sequence value, or a UUID derived from it.
-    pub counts: bool,
+    pub is_identity: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -68,28 +68,31 @@ pub struct Index {
     pub primary: bool,
     pub scope: IndexScope,
     /// Stores the entries of a global index that is not colocated with its table.
-    pub entries: Option<Rc<Table>>,
+    pub backing_table: Option<Rc<Table>>,
     /// The WHERE clause of a partial index.
-    pub partial: Option<Partial>,
+    pub partial: Option<IndexPredicate>,
 }
 
 impl Index {
     /// Evaluation errors count as false: the gateway rejects such rows.
     #[must_use]
-    pub fn has(&self, row: &[Value]) -> bool {
-        self.partial.as_ref().is_none_or(|it| it.holds(row).unwrap_or(false))
+    pub fn includes_row(&self, row: &[Value]) -> bool {
+        self.partial.as_ref().is_none_or(|it| it.matches_row(row).unwrap_or(false))
     }
 
     /// The index key of `row`. Rows outside a partial index get NULLs, so they never conflict.
     #[must_use]
     pub fn key(&self, row: &[Value]) -> Vec<Value> {
-        let has = self.has(row);
-        self.columns.iter().map(|at| if has { row[*at].clone() } else { Value::Null }).collect()
+        let is_indexed = self.includes_row(row);
+        self.columns
+            .iter()
+            .map(|i| if is_indexed { row[*i].clone() } else { Value::Null })
+            .collect()
     }
 
     /// Whether the key, INCLUDE list or predicate references `column`.
     #[must_use]
-    pub fn names(&self, column: usize) -> bool {
+    pub fn references_column(&self, column: usize) -> bool {
         self.columns.contains(&column)
             || self.included.contains(&column)
             || self.partial.as_ref().is_some_and(|it| it.columns.contains(&column))
@@ -97,44 +100,46 @@ impl Index {
 
     /// Whether the index enforces uniqueness over the whole table.
     #[must_use]
-    pub fn is_key(&self) -> bool {
+    pub fn is_unique_key(&self) -> bool {
         self.unique && self.partial.is_none()
     }
 
     /// Whether each shard enforces uniqueness on its own rows, without a backing table.
     #[must_use]
     pub fn is_checked_locally(&self) -> bool {
-        self.unique && self.entries.is_none()
+        self.unique && self.backing_table.is_none()
     }
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct View {
     /// Column aliases; may be empty.
-    pub columns: Vec<Name>,
+    pub columns: Vec<Ident>,
     pub query: Query,
 }
 
 impl Table {
     #[must_use]
-    pub fn column(&self, name: &str) -> Option<usize> {
+    pub fn column_position(&self, name: &str) -> Option<usize> {
         self.columns.iter().position(|it| it.name == name)
     }
 
     #[must_use]
-    pub fn names(&self, columns: &[usize]) -> String {
-        let names = columns.iter().filter_map(|at| Some(self.columns.get(*at)?.name.as_str()));
+    pub fn format_column_names(&self, columns: &[usize]) -> String {
+        let names = columns.iter().filter_map(|i| Some(self.columns.get(*i)?.name.as_str()));
         names.collect::<Vec<_>>().join(", ")
     }
 
     /// For example `LIST (region), then HASH (id)`.
     #[must_use]
-    pub fn sharded_by(&self) -> String {
+    pub fn describe_sharding(&self) -> String {
         let Sharding { columns, rule } = &self.sharding;
-        let level = |rule: &Rule, columns| format!("{} ({})", rule.word(), self.names(columns));
+        let level = |rule: &ShardingRule, columns| {
+            format!("{} ({})", rule.keyword(), self.format_column_names(columns))
+        };
         match rule {
-            Rule::Reference => rule.word().into(),
-            Rule::Sub(sub) => {
+            ShardingRule::Reference => rule.keyword().into(),
+            ShardingRule::Subpartitioned(sub) => {
                 let (outer, inner) = columns.split_at(sub.width);
                 format!("{}, then {}", level(&sub.outer, outer), level(&sub.inner, inner))
             }
@@ -143,21 +148,21 @@ impl Table {
     }
 
     #[must_use]
-    pub fn taken(&self, index: &Index, key: &[Value]) -> Problem {
-        let values: Vec<String> = key.iter().map(|it| it.shown(Dialect::Postgres)).collect();
-        let (names, values) = (self.names(&index.columns), values.join(", "));
-        Problem::new(format!("{} has a row with {names} = {values} already", self.name))
+    pub fn unique_violation(&self, index: &Index, key: &[Value]) -> SqlError {
+        let values: Vec<String> = key.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
+        let (names, values) = (self.format_column_names(&index.columns), values.join(", "));
+        SqlError::new(format!("{} has a row with {names} = {values} already", self.name))
     }
 
     /// Fails if `index` is unique and two rows share a key without NULLs.
-    pub fn refuse_twins(&self, index: &Index, rows: &[Row]) -> Outcome<()> {
-        let mut keys = Keys::default();
+    pub fn check_unique(&self, index: &Index, rows: &[Row]) -> SqlResult<()> {
+        let mut keys = KeyInterner::default();
         for row in rows.iter().filter(|_| index.unique) {
             let key = index.key(row);
-            if !key.iter().any(Value::is_null) && !keys.enter(&key).1 {
-                return Err(Problem::new(format!(
+            if !key.iter().any(Value::is_null) && !keys.intern(&key).1 {
+                return Err(SqlError::new(format!(
                     "more than one row: {}",
-                    self.taken(index, &key).message
+                    self.unique_violation(index, &key).message
                 )));
             }
         }
@@ -166,21 +171,21 @@ impl Table {
 
     /// Whether any global index has a backing table.
     #[must_use]
-    pub fn has_entries(&self) -> bool {
-        self.indexes.iter().any(|it| it.entries.is_some())
+    pub fn has_index_tables(&self) -> bool {
+        self.indexes.iter().any(|it| it.backing_table.is_some())
     }
 
     /// Whether `column` alone is a unique key.
     #[must_use]
     pub fn is_unique(&self, column: usize) -> bool {
-        self.numbered == Some(column)
-            || self.indexes.iter().any(|it| it.is_key() && it.columns == [column])
+        self.rowid_alias == Some(column)
+            || self.indexes.iter().any(|it| it.is_unique_key() && it.columns == [column])
     }
 }
 
 impl Catalog {
     #[must_use]
-    pub fn indexed(&self, index: &str) -> Option<&Rc<Table>> {
+    pub fn table_of_index(&self, index: &str) -> Option<&Rc<Table>> {
         self.tables.values().find(|it| it.indexes.iter().any(|it| it.name == index))
     }
 
@@ -189,7 +194,7 @@ impl Catalog {
         self.tables.values().flat_map(|it| &it.indexes).find(|it| it.name == name)
     }
 
-    pub fn names(&self) -> impl Iterator<Item = &str> {
+    pub fn relation_names(&self) -> impl Iterator<Item = &str> {
         self.tables.keys().chain(self.views.keys()).map(String::as_str)
     }
 }

@@ -20,30 +20,30 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-pub mod adopt;
+pub mod benchmark;
 pub mod bind;
 pub mod catalog;
 pub mod csv;
 pub mod dialect;
+pub mod distributed_planner;
+pub mod error;
+pub mod executor;
 pub mod gateway;
-pub mod limit;
-pub mod measure;
+pub mod limits;
 pub mod operator;
+pub mod optimizer;
 pub mod parse;
-pub mod partial;
+pub mod partial_index;
 pub mod plan;
-pub mod problem;
-pub mod rule;
+pub mod schema_import;
 pub mod shard;
-pub mod spread;
 pub mod statistics;
-pub mod step;
 pub mod value;
 
 #[cfg(test)]
 mod tests;
 
 pub use dialect::Dialect;
-pub use gateway::{Cluster, Progress, Reply, Settings, Spread};
-pub use problem::{Outcome, Problem};
+pub use error::{SqlError, SqlResult};
+pub use gateway::{Cluster, DefaultSharding, Progress, Reply, Settings};
 pub use value::Value;

@@ -3,7 +3,7 @@
 use core::cmp::Ordering;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Infix {
+pub enum BinaryOp {
     Add,
     Subtract,
     Multiply,
@@ -30,20 +30,20 @@ pub enum Comparison {
 impl Comparison {
     /// Whether the comparison is true for operands that compare as `ordering`.
     #[must_use]
-    pub fn holds(self, order: Ordering) -> bool {
+    pub fn holds(self, ordering: Ordering) -> bool {
         match self {
-            Self::Equal => order.is_eq(),
-            Self::NotEqual => order.is_ne(),
-            Self::Less => order.is_lt(),
-            Self::LessEqual => order.is_le(),
-            Self::Greater => order.is_gt(),
-            Self::GreaterEqual => order.is_ge(),
+            Self::Equal => ordering.is_eq(),
+            Self::NotEqual => ordering.is_ne(),
+            Self::Less => ordering.is_lt(),
+            Self::LessEqual => ordering.is_le(),
+            Self::Greater => ordering.is_gt(),
+            Self::GreaterEqual => ordering.is_ge(),
         }
     }
 
     /// The equivalent comparison with the operands swapped.
     #[must_use]
-    pub fn turned(self) -> Self {
+    pub fn commuted(self) -> Self {
         match self {
             Self::Less => Self::Greater,
             Self::LessEqual => Self::GreaterEqual,
@@ -54,7 +54,7 @@ impl Comparison {
     }
 
     #[must_use]
-    pub fn sign(self) -> &'static str {
+    pub fn symbol(self) -> &'static str {
         match self {
             Self::Equal => "=",
             Self::NotEqual => "<>",
@@ -66,9 +66,9 @@ impl Comparison {
     }
 }
 
-impl Infix {
+impl BinaryOp {
     #[must_use]
-    pub fn sign(self) -> &'static str {
+    pub fn symbol(self) -> &'static str {
         match self {
             Self::Add => "+",
             Self::Subtract => "-",
@@ -80,7 +80,7 @@ impl Infix {
             Self::BitOr => "|",
             Self::ShiftLeft => "<<",
             Self::ShiftRight => ">>",
-            Self::Compare(comparison) => comparison.sign(),
+            Self::Compare(comparison) => comparison.symbol(),
         }
     }
 }

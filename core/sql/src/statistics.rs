@@ -7,33 +7,33 @@ use super::value::{Row, Value};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::hash::Fold;
+use shardlab_base::hash::StableHasher;
 
 /// The sketch's k. Smaller counts are exact; larger ones have a relative error of about 1/8.
-const KEPT: usize = 64;
+const SKETCH_SIZE: usize = 64;
 
 /// One sketch per column of a table.
 #[derive(Clone, Debug, Default)]
 pub struct Statistics(Rc<Vec<Vec<u32>>>);
 
-fn digest(value: &Value) -> u32 {
-    let mut fold = Fold::default();
-    value.hash(&mut fold);
-    (fold.finish() >> 32) as u32
+fn hash_value(value: &Value) -> u32 {
+    let mut hasher = StableHasher::default();
+    value.hash(&mut hasher);
+    (hasher.finish() >> 32) as u32
 }
 
 impl Statistics {
-    pub fn see(&mut self, rows: &[Row]) {
+    pub fn observe(&mut self, rows: &[Row]) {
         let columns = Rc::make_mut(&mut self.0);
         for row in rows {
             columns.resize(columns.len().max(row.len()), Vec::new());
-            for (least, value) in columns.iter_mut().zip(row.iter()) {
-                let digest = digest(value);
-                if least.get(KEPT - 1).is_none_or(|last| digest < *last)
-                    && let Err(at) = least.binary_search(&digest)
+            for (min_hashes, value) in columns.iter_mut().zip(row.iter()) {
+                let hash = hash_value(value);
+                if min_hashes.get(SKETCH_SIZE - 1).is_none_or(|last| hash < *last)
+                    && let Err(i) = min_hashes.binary_search(&hash)
                 {
-                    least.truncate(KEPT - 1);
-                    least.insert(at, digest);
+                    min_hashes.truncate(SKETCH_SIZE - 1);
+                    min_hashes.insert(i, hash);
                 }
             }
         }
@@ -41,10 +41,10 @@ impl Statistics {
 
     /// Estimates how many distinct values `column` has ever held.
     #[must_use]
-    pub fn different(&self, column: usize) -> Option<u64> {
-        let least = self.0.get(column)?;
-        let many = |last: &u32| ((KEPT as u64 - 1) << 32) / u64::from(*last);
-        Some(least.get(KEPT - 1).map_or(least.len() as u64, many))
+    pub fn distinct_count(&self, column: usize) -> Option<u64> {
+        let min_hashes = self.0.get(column)?;
+        let estimate = |last: &u32| ((SKETCH_SIZE as u64 - 1) << 32) / u64::from(*last);
+        Some(min_hashes.get(SKETCH_SIZE - 1).map_or(min_hashes.len() as u64, estimate))
     }
 }
 
@@ -55,14 +55,14 @@ mod tests {
     use alloc::vec::Vec;
 
     #[test]
-    fn few_values_are_counted_and_many_estimated() {
-        let row = |at: i64| {
-            let text = Value::text(&format!("user{}", at % 7_000));
-            Row::from([Value::Integer(at % 25), Value::Integer(at), text])
+    fn distinct_count_is_exact_when_small_and_close_when_large() {
+        let row = |i: i64| {
+            let text = Value::text(&format!("user{}", i % 7_000));
+            Row::from([Value::Integer(i % 25), Value::Integer(i), text])
         };
         let mut statistics = Statistics::default();
-        statistics.see(&(0..50_000).map(row).collect::<Vec<_>>());
-        let [few, all, texts] = [0, 1, 2].map(|at| statistics.different(at).unwrap());
+        statistics.observe(&(0..50_000).map(row).collect::<Vec<_>>());
+        let [few, all, texts] = [0, 1, 2].map(|i| statistics.distinct_count(i).unwrap());
         assert_eq!(few, 25);
         assert!(
             (35_000..70_000).contains(&all) && (4_900..9_800).contains(&texts),

@@ -4,7 +4,7 @@ use super::item::Item;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::NodeId;
-use shardlab_base::hash::Fold;
+use shardlab_base::hash::StableHasher;
 
 #[derive(Clone, Debug)]
 pub struct Batch {
@@ -19,7 +19,7 @@ impl Batch {
     #[must_use]
     pub fn new(from: NodeId, items: Vec<Item>) -> Self {
         let bytes = items.iter().map(Item::bytes).sum();
-        let digest = Fold::of(&(from, &items));
+        let digest = StableHasher::of(&(from, &items));
         Self { from, items, bytes, digest }
     }
 

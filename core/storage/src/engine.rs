@@ -7,7 +7,7 @@ use core::ops::Bound;
 
 pub type Bounds<'a, K> = (Bound<&'a K>, Bound<&'a K>);
 
-pub trait Engine: Clone + Default {
+pub trait OrderedStore: Clone + Default {
     type Key: Ord;
     /// An entry, with its key.
     type Entry: Clone;
@@ -36,7 +36,7 @@ pub trait Engine: Clone + Default {
 mod tests {
     use super::super::item::{Item, Key, Value, Version};
     use super::super::{CowMap, CowTree};
-    use super::{Bounds, Engine};
+    use super::{Bounds, OrderedStore};
     use alloc::collections::BTreeMap;
     use alloc::format;
     use alloc::vec::Vec;
@@ -51,7 +51,7 @@ mod tests {
         }
     }
 
-    fn agrees<E: Engine>(
+    fn check_against_model<E: OrderedStore>(
         seed: u64,
         key: impl Fn(u64) -> E::Key,
         entry: impl Fn(u64, u32) -> E::Entry,
@@ -101,16 +101,16 @@ mod tests {
                     (alloc::boxed::Box::leak(low), alloc::boxed::Box::leak(high));
                 let bounds: Bounds<'_, E::Key> = (bound(&mut rng, low), bound(&mut rng, high));
                 // `BTreeMap::range` panics on equal excluded bounds.
-                let nothing =
+                let is_empty =
                     low == high && matches!(bounds, (Bound::Excluded(_), Bound::Excluded(_)));
-                let wanted: Vec<u32> = match nothing {
+                let expected: Vec<u32> = match is_empty {
                     true => Vec::new(),
                     false => model.range(bounds).map(|(_, stamp)| *stamp).collect(),
                 };
-                let forth: Vec<u32> = engine.scan(bounds).map(&stamp).collect();
+                let forward: Vec<u32> = engine.scan(bounds).map(&stamp).collect();
                 let mut back: Vec<u32> = engine.scan(bounds).rev().map(&stamp).collect();
                 back.reverse();
-                assert_eq!((&forth, &back), (&wanted, &wanted));
+                assert_eq!((&forward, &back), (&expected, &expected));
                 // Consume from both ends at random.
                 let (mut scan, mut left, mut right) = (engine.scan(bounds), Vec::new(), Vec::new());
                 loop {
@@ -123,23 +123,28 @@ mod tests {
                     }
                 }
                 left.extend(right.into_iter().rev());
-                assert_eq!(left, wanted);
+                assert_eq!(left, expected);
             }
         }
     }
 
     #[test]
-    fn engines_do_what_a_sorted_map_does_and_snapshots_stay() {
+    fn stores_and_snapshots_match_model() {
         for seed in 0..60 {
-            agrees::<CowTree<u64, u32>>(seed, |key| key, |key, stamp| (key, stamp), |it| it.1);
+            check_against_model::<CowTree<u64, u32>>(
+                seed,
+                |key| key,
+                |key, stamp| (key, stamp),
+                |it| it.1,
+            );
             let name = |number: u64| Key::new(&format!("k{number}"));
-            agrees::<CowMap<Item>>(
+            check_against_model::<CowMap<Item>>(
                 seed,
                 name,
                 |number, stamp| Item {
                     key: name(number),
                     version: Version(u64::from(stamp)),
-                    value: Value::Gone,
+                    value: Value::Tombstone,
                 },
                 |item| item.version.0 as u32,
             );

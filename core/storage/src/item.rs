@@ -78,8 +78,8 @@ pub struct Version(pub u64);
 impl Version {
     /// A version greater than `previous`; the node ID breaks ties.
     #[must_use]
-    pub fn next(now: u64, node: u32, known: Self) -> Self {
-        Self((now << 8 | u64::from(node & 0xff)).max(known.0 + 1))
+    pub fn next(now: u64, node: u32, previous: Self) -> Self {
+        Self((now << 8 | u64::from(node & 0xff)).max(previous.0 + 1))
     }
 
     /// The smallest version for a clock reading.
@@ -110,13 +110,13 @@ pub enum Value {
         bytes: u32,
     },
     /// A tombstone.
-    Gone,
+    Tombstone,
 }
 
 tagged!(Value {
     0 Text(a),
     1 Filler { stamp, bytes },
-    2 Gone,
+    2 Tombstone,
 });
 
 impl Value {
@@ -125,16 +125,16 @@ impl Value {
         match self {
             Self::Text(text) => text.len() as u64,
             Self::Filler { bytes, .. } => u64::from(*bytes),
-            Self::Gone => 0,
+            Self::Tombstone => 0,
         }
     }
 
     #[must_use]
-    pub fn shown(&self) -> String {
+    pub fn format(&self) -> String {
         match self {
             Self::Text(text) => String::from(&**text),
             Self::Filler { stamp, bytes } => alloc::format!("#{stamp} ({bytes} B)"),
-            Self::Gone => String::from("null"),
+            Self::Tombstone => String::from("null"),
         }
     }
 }
@@ -152,7 +152,7 @@ const OVERHEAD: u64 = 16;
 
 impl Item {
     #[must_use]
-    pub fn loaded(key: &str, value: Value) -> Self {
+    pub fn preloaded(key: &str, value: Value) -> Self {
         Self { key: Key::new(key), version: Version(1), value }
     }
 

@@ -7,17 +7,17 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-mod alphabet;
 pub mod batch;
 pub mod disk;
 pub mod engine;
 pub mod item;
 pub mod map;
 pub mod mvcc;
+mod text_index;
 pub mod tree;
 
 pub use batch::Batch;
-pub use engine::Engine;
+pub use engine::OrderedStore;
 pub use item::{Item, Key, Value, Version};
 pub use map::{CowMap, Keyed};
 pub use tree::CowTree;

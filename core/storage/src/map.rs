@@ -1,8 +1,8 @@
 //! A copy-on-write map ordered by hash-ring position.
 
-use super::alphabet::Alphabet;
-use super::engine::{Bounds, Engine};
+use super::engine::{Bounds, OrderedStore};
 use super::item::Key;
+use super::text_index::TextIndex;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -28,12 +28,12 @@ pub struct CowMap<T> {
     bits: u32,
     len: u64,
     /// Built lazily by `by_text`.
-    alphabet: Option<Rc<Alphabet>>,
+    text_index: Option<Rc<TextIndex>>,
 }
 
 /// Range of the number of top position bits that select a bucket.
 const BITS: core::ops::RangeInclusive<u32> = 1..=15;
-const FILL: u64 = 4;
+const LOAD_FACTOR: u64 = 4;
 
 impl<T: Keyed + Serialize> Serialize for CowMap<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -54,23 +54,23 @@ impl<'de, T: Keyed + Deserialize<'de>> Deserialize<'de> for CowMap<T> {
 
 impl<T> Default for CowMap<T> {
     fn default() -> Self {
-        Self { buckets: Rc::default(), bits: *BITS.start(), len: 0, alphabet: None }
+        Self { buckets: Rc::default(), bits: *BITS.start(), len: 0, text_index: None }
     }
 }
 
 impl<T: Keyed> CowMap<T> {
     fn bucket(&self, position: u64) -> usize {
-        place(position, self.bits)
+        bucket_index(position, self.bits)
     }
 
     fn grow(&mut self) {
         let old = core::mem::take(&mut self.buckets);
         self.bits += 1;
-        let mut things = old.iter().flat_map(|bucket| bucket.iter()).peekable();
+        let mut entries = old.iter().flat_map(|bucket| bucket.iter()).peekable();
         let mut buckets = Vec::new();
-        for place in 0..1 << self.bits {
-            let here = |thing: &&T| self.bucket(thing.key().position()) == place;
-            let bucket: Vec<T> = core::iter::from_fn(|| things.next_if(here).cloned()).collect();
+        for index in 0..1 << self.bits {
+            let here = |entry: &&T| self.bucket(entry.key().position()) == index;
+            let bucket: Vec<T> = core::iter::from_fn(|| entries.next_if(here).cloned()).collect();
             buckets.push(bucket.into());
         }
         self.buckets = buckets.into();
@@ -78,8 +78,8 @@ impl<T: Keyed> CowMap<T> {
 
     fn find(bucket: &[T], key: &Key) -> Result<usize, usize> {
         // Linear search beats binary search on short, cache-cold buckets.
-        for (at, thing) in bucket.iter().enumerate() {
-            match thing.key().cmp(key) {
+        for (at, entry) in bucket.iter().enumerate() {
+            match entry.key().cmp(key) {
                 Ordering::Less => {}
                 Ordering::Equal => return Ok(at),
                 Ordering::Greater => return Err(at),
@@ -95,47 +95,47 @@ impl<T: Keyed> CowMap<T> {
     }
 
     pub fn get_mut(&mut self, key: &Key) -> Option<&mut T> {
-        let place = self.bucket(key.position());
-        let bucket = Rc::make_mut(&mut self.buckets).get_mut(place)?;
+        let index = self.bucket(key.position());
+        let bucket = Rc::make_mut(&mut self.buckets).get_mut(index)?;
         let at = Self::find(bucket, key).ok()?;
         Rc::make_mut(bucket).get_mut(at)
     }
 
-    pub fn at(&mut self, key: &Key, make: impl FnOnce() -> T) -> &mut T {
-        self.make_room();
-        let place = self.bucket(key.position());
-        let bucket = &mut Rc::make_mut(&mut self.buckets)[place];
+    pub fn get_or_insert_with(&mut self, key: &Key, make: impl FnOnce() -> T) -> &mut T {
+        self.reserve_one();
+        let index = self.bucket(key.position());
+        let bucket = &mut Rc::make_mut(&mut self.buckets)[index];
         let at = Self::find(bucket, key).unwrap_or_else(|at| {
-            if let Some(alphabet) = &mut self.alphabet {
-                Rc::make_mut(alphabet).add(key);
+            if let Some(text_index) = &mut self.text_index {
+                Rc::make_mut(text_index).add(key);
             }
-            *bucket = with(bucket, at, make());
+            *bucket = with_inserted(bucket, at, make());
             self.len += 1;
             at
         });
         &mut Rc::make_mut(bucket)[at]
     }
 
-    fn make_room(&mut self) {
+    fn reserve_one(&mut self) {
         if self.buckets.is_empty() {
             self.buckets = alloc::vec![Rc::default(); 1 << self.bits].into();
-        } else if self.len > FILL << self.bits && self.bits < *BITS.end() {
+        } else if self.len > LOAD_FACTOR << self.bits && self.bits < *BITS.end() {
             self.grow();
         }
     }
 
     /// Inserts an entry and returns the one it replaces.
-    pub fn put(&mut self, thing: T) -> Option<T> {
-        self.make_room();
-        let place = self.bucket(thing.key().position());
-        let bucket = &mut Rc::make_mut(&mut self.buckets)[place];
-        match Self::find(bucket, thing.key()) {
-            Ok(at) => Some(core::mem::replace(&mut Rc::make_mut(bucket)[at], thing)),
+    pub fn put(&mut self, entry: T) -> Option<T> {
+        self.reserve_one();
+        let index = self.bucket(entry.key().position());
+        let bucket = &mut Rc::make_mut(&mut self.buckets)[index];
+        match Self::find(bucket, entry.key()) {
+            Ok(at) => Some(core::mem::replace(&mut Rc::make_mut(bucket)[at], entry)),
             Err(at) => {
-                if let Some(alphabet) = &mut self.alphabet {
-                    Rc::make_mut(alphabet).add(thing.key());
+                if let Some(text_index) = &mut self.text_index {
+                    Rc::make_mut(text_index).add(entry.key());
                 }
-                *bucket = with(bucket, at, thing);
+                *bucket = with_inserted(bucket, at, entry);
                 self.len += 1;
                 None
             }
@@ -144,41 +144,46 @@ impl<T: Keyed> CowMap<T> {
 
     /// Bulk insert that copies each bucket once. `should_replace(old, new)` resolves duplicate
     /// keys.
-    pub fn load(&mut self, things: impl Iterator<Item = T>, newer: impl Fn(&T, &T) -> bool) {
-        let mut things: Vec<T> = things.collect();
-        self.alphabet = None;
-        self.make_room();
-        while self.len + things.len() as u64 > FILL << self.bits && self.bits < *BITS.end() {
+    pub fn load(
+        &mut self,
+        entries: impl Iterator<Item = T>,
+        should_replace: impl Fn(&T, &T) -> bool,
+    ) {
+        let mut entries: Vec<T> = entries.collect();
+        self.text_index = None;
+        self.reserve_one();
+        while self.len + entries.len() as u64 > LOAD_FACTOR << self.bits && self.bits < *BITS.end()
+        {
             self.grow();
         }
-        things.sort_by(|a, b| a.key().cmp(b.key()));
+        entries.sort_by(|a, b| a.key().cmp(b.key()));
         let bits = self.bits;
-        let place = |thing: &T| place(thing.key().position(), bits);
-        let mut all: Vec<T> = Vec::new();
-        for part in things.chunk_by(|a, b| place(a) == place(b)) {
-            let bucket = &mut Rc::make_mut(&mut self.buckets)[place(&part[0])];
-            all.clear();
-            all.extend_from_slice(bucket);
-            for thing in part {
-                match Self::find(&all, thing.key()) {
-                    Ok(at) if newer(&all[at], thing) => all[at] = thing.clone(),
+        let bucket_of = |entry: &T| bucket_index(entry.key().position(), bits);
+        let mut merged: Vec<T> = Vec::new();
+        for part in entries.chunk_by(|a, b| bucket_of(a) == bucket_of(b)) {
+            let bucket = &mut Rc::make_mut(&mut self.buckets)[bucket_of(&part[0])];
+            merged.clear();
+            merged.extend_from_slice(bucket);
+            for entry in part {
+                match Self::find(&merged, entry.key()) {
+                    Ok(at) if should_replace(&merged[at], entry) => merged[at] = entry.clone(),
                     Ok(_) => {}
-                    Err(at) => all.insert(at, thing.clone()),
+                    Err(at) => merged.insert(at, entry.clone()),
                 }
             }
-            self.len += (all.len() - bucket.len()) as u64;
-            *bucket = all.as_slice().into();
+            self.len += (merged.len() - bucket.len()) as u64;
+            *bucket = merged.as_slice().into();
         }
     }
 
-    pub fn take(&mut self, key: &Key) -> Option<T> {
-        let place = self.bucket(key.position());
-        let bucket = Rc::make_mut(&mut self.buckets).get_mut(place)?;
+    pub fn remove(&mut self, key: &Key) -> Option<T> {
+        let index = self.bucket(key.position());
+        let bucket = Rc::make_mut(&mut self.buckets).get_mut(index)?;
         let at = Self::find(bucket, key).ok()?;
-        let thing = bucket[at].clone();
+        let entry = bucket[at].clone();
         *bucket = bucket[..at].iter().chain(&bucket[at + 1..]).cloned().collect();
         self.len -= 1;
-        Some(thing)
+        Some(entry)
     }
 
     #[must_use]
@@ -198,21 +203,21 @@ impl<T: Keyed> CowMap<T> {
 
     /// Iterates in lexicographic order, starting at `from`.
     pub fn by_text(&mut self, from: &str) -> impl Iterator<Item = &T> + use<'_, T> {
-        let Self { buckets, bits, alphabet, .. } = self;
+        let Self { buckets, bits, text_index, .. } = self;
         let (buckets, bits) = (&*buckets, *bits);
         let keys = buckets.iter().flat_map(|bucket| bucket.iter()).map(|it| it.key().clone());
-        let alphabet = alphabet.get_or_insert_with(|| Rc::new(Alphabet::new(keys.collect())));
-        alphabet.from(from).filter_map(move |key| {
-            let bucket = buckets.get(place(key.position(), bits))?;
+        let text_index = text_index.get_or_insert_with(|| Rc::new(TextIndex::new(keys.collect())));
+        text_index.iter_from(from).filter_map(move |key| {
+            let bucket = buckets.get(bucket_index(key.position(), bits))?;
             bucket.get(Self::find(bucket, key).ok()?)
         })
     }
 
-    pub fn change(&mut self, mut change: impl FnMut(&mut T)) {
+    pub fn for_each_mut(&mut self, mut for_each_mut: impl FnMut(&mut T)) {
         for bucket in Rc::make_mut(&mut self.buckets) {
             if !bucket.is_empty() {
-                for thing in Rc::make_mut(bucket) {
-                    change(thing);
+                for entry in Rc::make_mut(bucket) {
+                    for_each_mut(entry);
                 }
             }
         }
@@ -220,29 +225,29 @@ impl<T: Keyed> CowMap<T> {
 }
 
 /// The bucket of a position among `2^bits`.
-fn place(position: u64, bits: u32) -> usize {
+fn bucket_index(position: u64, bits: u32) -> usize {
     (position >> (u64::BITS - bits)) as usize
 }
 
-fn with<T: Clone>(bucket: &[T], at: usize, thing: T) -> Rc<[T]> {
-    let (before, behind) = bucket.split_at(at);
-    before.iter().cloned().chain([thing]).chain(behind.iter().cloned()).collect()
+fn with_inserted<T: Clone>(bucket: &[T], at: usize, entry: T) -> Rc<[T]> {
+    let (before, after) = bucket.split_at(at);
+    before.iter().cloned().chain([entry]).chain(after.iter().cloned()).collect()
 }
 
 impl<T: Keyed> CowMap<T> {
     /// The key's bucket and the number of entries there that are less (or equal, if `inclusive`).
-    fn edge(&self, key: &Key, through: bool) -> (usize, usize) {
-        let place = self.bucket(key.position());
-        let bucket = self.buckets.get(place).map_or(&[][..], |bucket| &**bucket);
+    fn locate(&self, key: &Key, inclusive: bool) -> (usize, usize) {
+        let index = self.bucket(key.position());
+        let bucket = self.buckets.get(index).map_or(&[][..], |bucket| &**bucket);
         let at = match Self::find(bucket, key) {
-            Ok(at) => at + usize::from(through),
+            Ok(at) => at + usize::from(inclusive),
             Err(at) => at,
         };
-        (place, at)
+        (index, at)
     }
 }
 
-impl<T: Keyed> Engine for CowMap<T> {
+impl<T: Keyed> OrderedStore for CowMap<T> {
     type Key = Key;
     type Entry = T;
 
@@ -255,24 +260,24 @@ impl<T: Keyed> Engine for CowMap<T> {
     }
 
     fn delete(&mut self, key: &Key) -> Option<T> {
-        self.take(key)
+        self.remove(key)
     }
 
     fn scan<'a>(&'a self, (low, high): Bounds<'_, Key>) -> impl DoubleEndedIterator<Item = &'a T> {
         let (first, from) = match low {
-            Bound::Included(key) => self.edge(key, false),
-            Bound::Excluded(key) => self.edge(key, true),
+            Bound::Included(key) => self.locate(key, false),
+            Bound::Excluded(key) => self.locate(key, true),
             Bound::Unbounded => (0, 0),
         };
         let (last, to) = match high {
-            Bound::Included(key) => self.edge(key, true),
-            Bound::Excluded(key) => self.edge(key, false),
+            Bound::Included(key) => self.locate(key, true),
+            Bound::Excluded(key) => self.locate(key, false),
             Bound::Unbounded => (self.buckets.len(), 0),
         };
-        (first..=last).flat_map(move |place| {
-            let bucket = self.buckets.get(place).map_or(&[][..], |bucket| &**bucket);
-            let from = if place == first { from } else { 0 };
-            let to = if place == last { to } else { bucket.len() };
+        (first..=last).flat_map(move |index| {
+            let bucket = self.buckets.get(index).map_or(&[][..], |bucket| &**bucket);
+            let from = if index == first { from } else { 0 };
+            let to = if index == last { to } else { bucket.len() };
             bucket.get(from..to).unwrap_or(&[])
         })
     }
@@ -295,25 +300,25 @@ mod tests {
 
     #[test]
     fn a_copy_does_not_see_later_changes() {
-        let mut shelf = CowMap::default();
+        let mut map = CowMap::default();
         for number in 0..2_000 {
-            assert!(shelf.put(item(number)).is_none());
+            assert!(map.put(item(number)).is_none());
         }
-        let mut at_once = CowMap::default();
-        at_once.load((0..1_000).map(item), |_, _| true);
-        at_once.load((500..2_000).map(item), |old, new| old.value != new.value);
-        assert!(at_once.iter().eq(shelf.iter()) && at_once.len() == 2_000);
-        let copy = shelf.clone();
+        let mut bulk = CowMap::default();
+        bulk.load((0..1_000).map(item), |_, _| true);
+        bulk.load((500..2_000).map(item), |old, new| old.value != new.value);
+        assert!(bulk.iter().eq(map.iter()) && bulk.len() == 2_000);
+        let copy = map.clone();
         let gone = item(7);
-        assert!(shelf.take(&gone.key).is_some());
-        assert!(shelf.put(item(8)).is_some());
-        assert_eq!((shelf.len(), copy.len()), (1_999, 2_000));
+        assert!(map.remove(&gone.key).is_some());
+        assert!(map.put(item(8)).is_some());
+        assert_eq!((map.len(), copy.len()), (1_999, 2_000));
         assert!(copy.get(&gone.key).is_some());
-        assert!(shelf.get(&gone.key).is_none());
+        assert!(map.get(&gone.key).is_none());
         let mut last = 0;
-        for thing in copy.iter() {
-            assert!(thing.key.position() >= last);
-            last = thing.key.position();
+        for entry in copy.iter() {
+            assert!(entry.key.position() >= last);
+            last = entry.key.position();
         }
         assert_eq!(copy.iter().count(), 2_000);
     }

@@ -6,17 +6,17 @@
 //! **Invariant:** all leaves have equal depth; non-root nodes have `MIN_FANOUT..=MAX_FANOUT`
 //! entries; each `Child` has its subtree's exact minimum key and count.
 
-use super::engine::{Bounds, Engine};
+use super::engine::{Bounds, OrderedStore};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::Bound;
 
-const MAX: usize = 32;
-const MIN: usize = MAX / 2;
+const MAX_FANOUT: usize = 32;
+const MIN_FANOUT: usize = MAX_FANOUT / 2;
 
 #[derive(Clone, Debug)]
 struct Child<K, V> {
-    least: K,
+    min_key: K,
     count: u64,
     node: Rc<Node<K, V>>,
 }
@@ -39,7 +39,7 @@ impl<K, V> Default for CowTree<K, V> {
 }
 
 fn child_of<K: Ord, V>(children: &[Child<K, V>], key: &K) -> usize {
-    children.partition_point(|child| child.least <= *key).saturating_sub(1)
+    children.partition_point(|child| child.min_key <= *key).saturating_sub(1)
 }
 
 impl<K: Ord + Clone, V: Clone> Node<K, V> {
@@ -57,23 +57,23 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         }
     }
 
-    fn least(&self) -> Option<&K> {
+    fn min_key(&self) -> Option<&K> {
         match self {
             Self::Leaf(entries) => entries.first().map(|(key, _)| key),
-            Self::Inner(children) => children.first().map(|child| &child.least),
+            Self::Inner(children) => children.first().map(|child| &child.min_key),
         }
     }
 
     /// `None` if the node is empty.
-    fn child(self) -> Option<Child<K, V>> {
-        let least = self.least()?.clone();
-        Some(Child { least, count: self.count(), node: Rc::new(self) })
+    fn into_child(self) -> Option<Child<K, V>> {
+        let min_key = self.min_key()?.clone();
+        Some(Child { min_key, count: self.count(), node: Rc::new(self) })
     }
 
     /// Splits off the upper half if the node is overfull.
     fn split(&mut self) -> Option<Self> {
         let half = self.width() / 2;
-        if self.width() <= MAX {
+        if self.width() <= MAX_FANOUT {
             return None;
         }
         Some(match self {
@@ -85,34 +85,36 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
     /// Returns the replaced value, and the new sibling if the node split.
     fn put(&mut self, key: K, value: V) -> (Option<V>, Option<Child<K, V>>) {
         let old = match self {
-            Self::Leaf(entries) => match entries.binary_search_by(|(known, _)| known.cmp(&key)) {
-                Ok(at) => Some(core::mem::replace(&mut entries[at].1, value)),
-                Err(at) => {
-                    entries.insert(at, (key, value));
-                    None
+            Self::Leaf(entries) => {
+                match entries.binary_search_by(|(existing, _)| existing.cmp(&key)) {
+                    Ok(at) => Some(core::mem::replace(&mut entries[at].1, value)),
+                    Err(at) => {
+                        entries.insert(at, (key, value));
+                        None
+                    }
                 }
-            },
+            }
             Self::Inner(children) => {
                 let at = child_of(children, &key);
                 let child = &mut children[at];
-                if key < child.least {
-                    child.least = key.clone();
+                if key < child.min_key {
+                    child.min_key = key.clone();
                 }
-                let (old, more) = Rc::make_mut(&mut child.node).put(key, value);
+                let (old, sibling) = Rc::make_mut(&mut child.node).put(key, value);
                 child.count = child.node.count();
-                if let Some(more) = more {
-                    children.insert(at + 1, more);
+                if let Some(sibling) = sibling {
+                    children.insert(at + 1, sibling);
                 }
                 old
             }
         };
-        (old, self.split().and_then(Self::child))
+        (old, self.split().and_then(Self::into_child))
     }
 
     fn delete(&mut self, key: &K) -> Option<V> {
         match self {
             Self::Leaf(entries) => {
-                let at = entries.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
+                let at = entries.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?;
                 Some(entries.remove(at).1)
             }
             Self::Inner(children) => {
@@ -121,11 +123,11 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 let node = Rc::make_mut(&mut child.node);
                 let old = node.delete(key)?;
                 child.count = node.count();
-                if let Some(least) = node.least() {
-                    child.least = least.clone();
+                if let Some(min_key) = node.min_key() {
+                    child.min_key = min_key.clone();
                 }
-                if node.width() < MIN {
-                    Self::join(children, at.saturating_sub(usize::from(at > 0)));
+                if node.width() < MIN_FANOUT {
+                    Self::rebalance(children, at.saturating_sub(usize::from(at > 0)));
                 }
                 Some(old)
             }
@@ -133,29 +135,29 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
     }
 
     /// Merges children `at` and `at + 1`, splitting again if overfull.
-    fn join(children: &mut Vec<Child<K, V>>, at: usize) {
+    fn rebalance(children: &mut Vec<Child<K, V>>, at: usize) {
         if at + 1 >= children.len() {
             return;
         }
         let right = Rc::unwrap_or_clone(children.remove(at + 1).node);
         let mut left = Rc::unwrap_or_clone(children.remove(at).node);
         match (&mut left, right) {
-            (Self::Leaf(these), Self::Leaf(more)) => these.extend(more),
-            (Self::Inner(these), Self::Inner(more)) => these.extend(more),
+            (Self::Leaf(these), Self::Leaf(sibling)) => these.extend(sibling),
+            (Self::Inner(these), Self::Inner(sibling)) => these.extend(sibling),
             // Unreachable: siblings have equal height.
             (Self::Leaf(_), Self::Inner(_)) | (Self::Inner(_), Self::Leaf(_)) => {}
         }
-        let upper = left.split().and_then(Self::child);
-        children.splice(at..at, left.child().into_iter().chain(upper));
+        let upper = left.split().and_then(Self::into_child);
+        children.splice(at..at, left.into_child().into_iter().chain(upper));
     }
 
     /// Number of entries less than `key` (or equal, if `inclusive`).
-    fn rank(&self, key: &K, through: bool) -> u64 {
+    fn rank(&self, key: &K, inclusive: bool) -> u64 {
         let (mut node, mut rank) = (self, 0);
         loop {
             match node {
                 Self::Leaf(entries) => {
-                    let before = |entry: &(K, V)| entry.0 < *key || (through && entry.0 == *key);
+                    let before = |entry: &(K, V)| entry.0 < *key || (inclusive && entry.0 == *key);
                     return rank + entries.partition_point(before) as u64;
                 }
                 Self::Inner(children) => {
@@ -182,8 +184,8 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
             root: &self.root,
             from: rank,
             to: self.len(),
-            front: Way::default(),
-            back: Way::default(),
+            front: LeafCursor::default(),
+            back: LeafCursor::default(),
         }
         .next()
     }
@@ -203,7 +205,7 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
     }
 }
 
-impl<K: Ord + Clone, V: Clone> Engine for CowTree<K, V> {
+impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
     type Key = K;
     type Entry = (K, V);
 
@@ -212,7 +214,7 @@ impl<K: Ord + Clone, V: Clone> Engine for CowTree<K, V> {
         loop {
             match node {
                 Node::Leaf(entries) => {
-                    let at = entries.binary_search_by(|(known, _)| known.cmp(key)).ok()?;
+                    let at = entries.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?;
                     return entries.get(at);
                 }
                 Node::Inner(children) => node = &children[child_of(children, key)].node,
@@ -221,11 +223,11 @@ impl<K: Ord + Clone, V: Clone> Engine for CowTree<K, V> {
     }
 
     fn put(&mut self, (key, value): (K, V)) -> Option<(K, V)> {
-        let (old, more) = Rc::make_mut(&mut self.root).put(key.clone(), value);
-        if let Some(more) = more {
-            let least = self.root.least().unwrap_or(&more.least).clone();
-            let under = Child { least, count: self.root.count(), node: self.root.clone() };
-            self.root = Rc::new(Node::Inner(alloc::vec![under, more]));
+        let (old, sibling) = Rc::make_mut(&mut self.root).put(key.clone(), value);
+        if let Some(sibling) = sibling {
+            let min_key = self.root.min_key().unwrap_or(&sibling.min_key).clone();
+            let old_root = Child { min_key, count: self.root.count(), node: self.root.clone() };
+            self.root = Rc::new(Node::Inner(alloc::vec![old_root, sibling]));
         }
         old.map(|value| (key, value))
     }
@@ -245,7 +247,13 @@ impl<K: Ord + Clone, V: Clone> Engine for CowTree<K, V> {
 
     fn scan<'a>(&'a self, bounds: Bounds<'_, K>) -> impl DoubleEndedIterator<Item = &'a (K, V)> {
         let (from, to) = self.ranks(bounds);
-        Scan { root: &self.root, from, to, front: Way::default(), back: Way::default() }
+        Scan {
+            root: &self.root,
+            from,
+            to,
+            front: LeafCursor::default(),
+            back: LeafCursor::default(),
+        }
     }
 
     fn len(&self) -> u64 {
@@ -254,18 +262,18 @@ impl<K: Ord + Clone, V: Clone> Engine for CowTree<K, V> {
 }
 
 /// A cached leaf and the rank of its first entry.
-struct Way<'a, K, V> {
+struct LeafCursor<'a, K, V> {
     leaf: &'a [(K, V)],
     before: u64,
 }
 
-impl<K, V> Default for Way<'_, K, V> {
+impl<K, V> Default for LeafCursor<'_, K, V> {
     fn default() -> Self {
         Self { leaf: &[], before: 0 }
     }
 }
 
-impl<'a, K: Ord + Clone, V: Clone> Way<'a, K, V> {
+impl<'a, K: Ord + Clone, V: Clone> LeafCursor<'a, K, V> {
     fn at(&mut self, root: &'a Node<K, V>, rank: u64) -> Option<&'a (K, V)> {
         if rank < self.before || rank >= self.before + self.leaf.len() as u64 {
             (self.leaf, self.before) = leaf_at(root, rank);
@@ -301,8 +309,8 @@ struct Scan<'a, K, V> {
     root: &'a Node<K, V>,
     from: u64,
     to: u64,
-    front: Way<'a, K, V>,
-    back: Way<'a, K, V>,
+    front: LeafCursor<'a, K, V>,
+    back: LeafCursor<'a, K, V>,
 }
 
 impl<'a, K: Ord + Clone, V: Clone> Iterator for Scan<'a, K, V> {
@@ -340,7 +348,11 @@ mod tests {
 
     /// How deep the leaves lie; panics if the invariant does not hold.
     fn depth(node: &Node<u64, u64>, root: bool) -> u32 {
-        assert!(node.width() <= MAX && (root || node.width() >= MIN), "{}", node.width());
+        assert!(
+            node.width() <= MAX_FANOUT && (root || node.width() >= MIN_FANOUT),
+            "{}",
+            node.width()
+        );
         match node {
             Node::Leaf(entries) => {
                 assert!(entries.is_sorted_by(|one, other| one.0 < other.0));
@@ -349,7 +361,7 @@ mod tests {
             Node::Inner(children) => {
                 assert!(children.len() > 1);
                 let depths = children.iter().map(|child| {
-                    assert_eq!(child.node.least(), Some(&child.least));
+                    assert_eq!(child.node.min_key(), Some(&child.min_key));
                     assert_eq!(child.node.count(), child.count);
                     depth(&child.node, false)
                 });
@@ -399,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_after_a_copy_copies_the_way_to_it_and_no_more() {
+    fn update_copies_only_its_path() {
         let mut tree = CowTree::default();
         for key in 0..30_000_u64 {
             tree.put((key, 0));

@@ -1,7 +1,7 @@
 use shardlab::LABS;
-use shardlab::lab::{Order, Process, Registry, Setup};
+use shardlab::lab::{AdminCommand, Process, Registry, Setup};
 use shardlab::labs::{ids, placement, raft, ring};
-use shardlab::scenario::{parse, word};
+use shardlab::scenario::{keywords, parse};
 use std::collections::BTreeSet;
 
 /// A trace holds up to a million events.
@@ -12,26 +12,27 @@ fn events_stay_small() {
 
 #[test]
 fn admin_commands_reach_only_labs_that_support_them() {
-    for order in [Order::Leave, Order::Weight(50), Order::Work(None)] {
-        assert_eq!(ids::Spec::order(&order), None);
-        assert_eq!(placement::Spec::order(&order), None);
-        assert!(ring::Spec::order(&order).is_some());
+    for command in [AdminCommand::Leave, AdminCommand::Weight(50), AdminCommand::SetWorkload(None)]
+    {
+        assert_eq!(ids::Spec::admin_request(&command), None);
+        assert_eq!(placement::Spec::admin_request(&command), None);
+        assert!(ring::Spec::admin_request(&command).is_some());
     }
-    assert!(raft::Spec::order(&Order::Leave).is_some());
-    assert_eq!(raft::Spec::order(&Order::Weight(50)), None);
+    assert!(raft::Spec::admin_request(&AdminCommand::Leave).is_some());
+    assert_eq!(raft::Spec::admin_request(&AdminCommand::Weight(50)), None);
 }
 
 #[test]
 fn an_unregistered_lab_is_a_parse_error() {
     static RING_ONLY: Registry = Registry::new(&[&ring::LAB]);
-    let (scenario, problems) = parse(RING_ONLY, "ring a: 3 nodes\nraft b: 3 nodes");
+    let (scenario, diagnostics) = parse(RING_ONLY, "ring a: 3 nodes\nraft b: 3 nodes");
     assert_eq!(scenario.clusters.len(), 1);
-    assert!(problems.iter().any(|problem| problem.line == 2 && !problem.mild));
+    assert!(diagnostics.iter().any(|diagnostic| diagnostic.line == 2 && !diagnostic.is_warning));
 }
 
 #[test]
 fn bug_and_invariant_keywords_are_unique_across_labs() {
-    for keywords in [Vec::from_iter(LABS.bugs()), Vec::from_iter(word::invariants(LABS))] {
+    for keywords in [Vec::from_iter(LABS.bugs()), Vec::from_iter(keywords::invariants(LABS))] {
         let mut seen = BTreeSet::new();
         for (keyword, _) in keywords {
             assert!(seen.insert(keyword), "{keyword} is defined twice");
@@ -43,8 +44,8 @@ fn bug_and_invariant_keywords_are_unique_across_labs() {
 fn only_invariant_keywords_resolve_to_invariants() {
     let mut others = LABS.keywords(|lab| lab.events).chain(LABS.keywords(|lab| lab.metrics));
     assert!(others.all(|(word, _)| LABS.invariant(word).is_none()));
-    let words = word::invariants(LABS).map(|(word, _)| word);
-    let at_end = words.filter(|word| LABS.invariant(word).expect(word).is_at_end());
+    let words = keywords::invariants(LABS).map(|(word, _)| word);
+    let at_end = words.filter(|word| LABS.invariant(word).expect(word).is_checked_at_end());
     assert_eq!(
         at_end.collect::<Vec<_>>(),
         [

@@ -9,15 +9,15 @@ use std::rc::Rc;
 
 use rustix::time::{ClockId, clock_gettime};
 use shardlab::check::reader::Format;
-use shardlab::check::{Budget, History, Judgement, Object, Verdict};
+use shardlab::check::{Budget, History, LinearizabilityChecker, ModelKind, Verdict};
 
-use crate::generated::{CLIENTS, OPERATIONS, SHAPES, Shape, generated};
-use crate::measure::say;
+use crate::generated::{CLIENTS, OPERATIONS, WORKLOADS, Workload, generated};
+use crate::measure::report_target;
 use crate::porcupine::{self, Porcupine};
 
 /// Rounds, of which the fastest counts.
 const ROUNDS: u32 = 9;
-const SHARE_MAX: f64 = 0.5;
+const MAX_TIME_RATIO: f64 = 0.5;
 /// Porcupine's timeout: a multiple of our time, and a minimum in seconds.
 const LIMIT: (f64, f64) = (4.0, 0.5);
 /// Recorded Porcupine times in seconds: c10-ok, half of the etcd logs, and a lower bound for 50
@@ -25,20 +25,20 @@ const LIMIT: (f64, f64) = (4.0, 0.5);
 const C10_OK: f64 = 0.80e-3;
 const ETCD_LOGS: f64 = 0.475;
 const TEN_KEYS: f64 = 0.24;
-const ALONE_MAX: f64 = 1.0;
+const MAX_SECONDS_WITHOUT_BASELINE: f64 = 1.0;
 
 /// Histories reported together.
 struct Case {
     name: String,
-    object: Object,
+    object: ModelKind,
     /// Each with the verdict that it must have, if that is known beforehand.
     histories: Vec<(Rc<History>, Option<Verdict>)>,
     /// Recorded Porcupine time in seconds.
-    published: Option<(f64, Of)>,
+    published: Option<(f64, BaselineScope)>,
 }
 
 #[derive(Clone, Copy)]
-enum Of {
+enum BaselineScope {
     All,
     One,
 }
@@ -65,33 +65,36 @@ pub(crate) fn check() -> bool {
             None
         }
     };
-    let others = others();
-    if others.is_empty() {
+    let external_cases = external_cases();
+    if external_cases.is_empty() {
         println!("  skipped: the histories of others are not here (c10-ok, the logs of etcd)");
     }
     println!(
         "  generated ones are {OPERATIONS} operations of {CLIENTS} clients, 5 right and 5 wrong"
     );
-    let generated = SHAPES.iter().map(|(name, shape)| Case::generated(name, *shape));
-    others.into_iter().chain(generated).fold(true, |held, case| held & case.hold(peer.as_mut()))
+    let generated = WORKLOADS.iter().map(|(name, shape)| Case::generated(name, *shape));
+    external_cases
+        .into_iter()
+        .chain(generated)
+        .fold(true, |passed, case| passed & case.run(peer.as_mut()))
 }
 
 impl Case {
-    fn generated(name: &str, shape: Shape) -> Self {
+    fn generated(name: &str, shape: Workload) -> Self {
         let both = |seed| {
             let (right, wrong) = generated(shape, seed);
-            [(right, Some(Verdict::Linearizable)), (wrong, Some(Verdict::Not))]
+            [(right, Some(Verdict::Linearizable)), (wrong, Some(Verdict::NotLinearizable))]
         };
         Self {
             name: name.to_owned(),
-            object: Object::Store,
+            object: ModelKind::Store,
             histories: (0..5).flat_map(both).collect(),
-            published: shape.is_published().then_some((TEN_KEYS, Of::One)),
+            published: shape.is_published().then_some((TEN_KEYS, BaselineScope::One)),
         }
     }
 
     /// Measures both and prints the line; true if ours is quick enough, and all verdicts are right.
-    fn hold(&self, mut peer: Option<&mut Porcupine>) -> bool {
+    fn run(&self, mut peer: Option<&mut Porcupine>) -> bool {
         let mut cost = Cost::default();
         for (history, expected) in &self.histories {
             let (seconds, verdict) = time(history, self.object);
@@ -100,10 +103,11 @@ impl Case {
             cost.wrong += u32::from(expected.is_some_and(|expected| expected != verdict));
             let Some(peer) = peer.as_deref_mut() else { continue };
             match peer.check(history, LIMIT.1.max(LIMIT.0 * seconds)) {
-                Ok((seconds, told)) => {
+                Ok((seconds, peer_verdict)) => {
                     cost.theirs += seconds;
-                    cost.stopped += u32::from(told == Verdict::Unknown);
-                    cost.wrong += u32::from(told != Verdict::Unknown && told != verdict);
+                    cost.stopped += u32::from(peer_verdict == Verdict::Unknown);
+                    cost.wrong +=
+                        u32::from(peer_verdict != Verdict::Unknown && peer_verdict != verdict);
                 }
                 Err(problem) => {
                     println!("  {problem}");
@@ -111,47 +115,63 @@ impl Case {
                 }
             }
         }
-        self.tell(&cost, peer.is_some())
+        self.report(&cost, peer.is_some())
     }
 
-    fn tell(&self, cost: &Cost, beside: bool) -> bool {
+    fn report(&self, cost: &Cost, has_peer: bool) -> bool {
         let name = format!("  {}", self.name);
         if cost.wrong > 0 {
-            return say(&name, &shown(cost.ours), &format!("{} verdicts wrong", cost.wrong), false);
+            return report_target(
+                &name,
+                &format_seconds(cost.ours),
+                &format!("{} verdicts wrong", cost.wrong),
+                false,
+            );
         }
-        let (ours, slowest) = (shown(cost.ours), shown(cost.slowest));
+        let (ours, slowest) = (format_seconds(cost.ours), format_seconds(cost.slowest));
         let (share, theirs) = match self.published {
-            _ if beside => {
+            _ if has_peer => {
                 let stopped = match cost.stopped {
                     0 => String::new(),
                     some => format!(" and more, as it was stopped in {some}"),
                 };
-                (cost.ours / cost.theirs, format!("{ours} against {}{stopped}", shown(cost.theirs)))
+                (
+                    cost.ours / cost.theirs,
+                    format!("{ours} against {}{stopped}", format_seconds(cost.theirs)),
+                )
             }
-            Some((once, Of::All)) => {
-                (cost.ours / once, format!("{ours} against {} once", shown(once)))
+            Some((baseline, BaselineScope::All)) => {
+                (cost.ours / baseline, format!("{ours} against {} once", format_seconds(baseline)))
             }
-            Some((once, Of::One)) => {
-                (cost.slowest / once, format!("{slowest} against {} once", shown(once)))
-            }
+            Some((baseline, BaselineScope::One)) => (
+                cost.slowest / baseline,
+                format!("{slowest} against {} once", format_seconds(baseline)),
+            ),
             None => {
-                let wanted =
-                    format!("{} at most; of Porcupine nothing is known here", shown(ALONE_MAX));
-                return say(&name, &slowest, &wanted, cost.slowest <= ALONE_MAX);
+                let target = format!(
+                    "{} at most; of Porcupine nothing is known here",
+                    format_seconds(MAX_SECONDS_WITHOUT_BASELINE)
+                );
+                return report_target(
+                    &name,
+                    &slowest,
+                    &target,
+                    cost.slowest <= MAX_SECONDS_WITHOUT_BASELINE,
+                );
             }
         };
-        let mut wanted = format!("{SHARE_MAX} of Porcupine at most: {theirs}");
+        let mut target = format!("{MAX_TIME_RATIO} of Porcupine at most: {theirs}");
         if self.histories.len() > 1 {
-            wanted += &format!("; our slowest {slowest}");
+            target += &format!("; our slowest {slowest}");
         }
-        say(&name, &format!("{share:.4}"), &wanted, share <= SHARE_MAX)
+        report_target(&name, &format!("{share:.4}"), &target, share <= MAX_TIME_RATIO)
     }
 }
 
-fn others() -> Vec<Case> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/histories");
+fn external_cases() -> Vec<Case> {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/histories");
     let files = |kind: &str| {
-        let mut files: Vec<PathBuf> = std::fs::read_dir(folder.join(kind))
+        let mut files: Vec<PathBuf> = std::fs::read_dir(dir.join(kind))
             .into_iter()
             .flatten()
             .flatten()
@@ -167,32 +187,32 @@ fn others() -> Vec<Case> {
     let mut cases = Vec::new();
     for file in files("kv") {
         let name = file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-        let published = (name == "c10-ok").then_some((C10_OK, Of::All));
+        let published = (name == "c10-ok").then_some((C10_OK, BaselineScope::All));
         let histories = vec![read(Format::PorcupineKv, &file)];
-        cases.push(Case { name, object: Object::Store, histories, published });
+        cases.push(Case { name, object: ModelKind::Store, histories, published });
     }
     let logs = files("etcd");
     if !logs.is_empty() {
         cases.push(Case {
             name: format!("{} logs of etcd", logs.len()),
-            object: Object::CasRegister,
+            object: ModelKind::CasRegister,
             histories: logs.iter().map(|log| read(Format::Etcd, log)).collect(),
-            published: Some((ETCD_LOGS, Of::All)),
+            published: Some((ETCD_LOGS, BaselineScope::All)),
         });
     }
     cases
 }
 
 /// The processor time of a verdict, the best of several rounds, and the verdict.
-fn time(history: &Rc<History>, object: Object) -> (f64, Verdict) {
+fn time(history: &Rc<History>, object: ModelKind) -> (f64, Verdict) {
     let mut best = f64::INFINITY;
     let mut verdict = Verdict::Unknown;
     for _ in 0..ROUNDS {
-        let began = now();
-        let mut judgement =
-            Judgement::new(history.clone(), object, Budget::default()).expect("its operations");
+        let started = thread_cpu_seconds();
+        let mut judgement = LinearizabilityChecker::new(history.clone(), object, Budget::default())
+            .expect("its operations");
         verdict = judgement.decide();
-        best = best.min(now() - began);
+        best = best.min(thread_cpu_seconds() - started);
         if best > 1.0 {
             break;
         }
@@ -200,12 +220,12 @@ fn time(history: &Rc<History>, object: Object) -> (f64, Verdict) {
     (best, verdict)
 }
 
-pub(crate) fn now() -> f64 {
+pub(crate) fn thread_cpu_seconds() -> f64 {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
-fn shown(seconds: f64) -> String {
+fn format_seconds(seconds: f64) -> String {
     match seconds {
         0.0..1e-3 => format!("{:.0} µs", seconds * 1e6),
         1e-3..1.0 => format!("{:.2} ms", seconds * 1e3),

@@ -20,7 +20,7 @@ for line in sys.stdin:
 
 pub(crate) struct DuckDb {
     python: Child,
-    says: BufReader<ChildStdout>,
+    stdout: BufReader<ChildStdout>,
     pub(crate) version: String,
 }
 
@@ -34,9 +34,9 @@ impl DuckDb {
             .stdout(Stdio::piped())
             .stderr(Stdio::null());
         let started = python.spawn().ok().and_then(|mut python| {
-            let (mut says, mut version) = (BufReader::new(python.stdout.take()?), String::new());
-            says.read_line(&mut version).ok().filter(|it| *it > 0)?;
-            Some(Self { python, says, version: version.trim().into() })
+            let (mut stdout, mut version) = (BufReader::new(python.stdout.take()?), String::new());
+            stdout.read_line(&mut version).ok().filter(|it| *it > 0)?;
+            Some(Self { python, stdout, version: version.trim().into() })
         });
         if started.is_none() {
             println!("skipped: DuckDB, which python3 does not have here (pip install duckdb)");
@@ -45,15 +45,15 @@ impl DuckDb {
     }
 
     fn send(&mut self, text: &str, csv: &str) -> (f64, usize) {
-        let asks = self.python.stdin.as_mut().expect("a pipe");
-        writeln!(asks, "{}", serde_json::json!([text, csv])).expect("DuckDB listens");
+        let stdin = self.python.stdin.as_mut().expect("a pipe");
+        writeln!(stdin, "{}", serde_json::json!([text, csv])).expect("DuckDB listens");
         let mut line = String::new();
-        self.says.read_line(&mut line).expect("DuckDB answers");
+        self.stdout.read_line(&mut line).expect("DuckDB answers");
         serde_json::from_str(&line).unwrap_or_else(|_| panic!("DuckDB refuses {text}"))
     }
 
     /// The milliseconds of a statement, and how many rows it gives.
-    pub(crate) fn ask(&mut self, text: &str) -> (f64, usize) {
+    pub(crate) fn query(&mut self, text: &str) -> (f64, usize) {
         self.send(text, "")
     }
 

@@ -5,21 +5,20 @@
 //! Reports process CPU time (best of three), messages and writes.
 
 use std::rc::Rc;
-use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
-use shardlab::base::{NodeId, Rng, Span};
+use shardlab::base::{Duration, NodeId, Rng};
 use shardlab::raft::host::{App, Config, GroupId, Host, Request};
 use shardlab::raft::machine::Request as RaftRequest;
 use shardlab::raft::{Index, Membership, Payload, Role};
-use shardlab::sim::{DiskProfile, Event, Kind, LinkProfile, World};
+use shardlab::sim::{DiskProfile, Event, LinkProfile, SimEventKind, World};
 
-use crate::measure::say;
+use crate::measure::report_target;
 
 const HOSTS: u32 = 3;
 const ROUNDS: usize = 3;
-const LOADED: u64 = 2_000;
-const AT_ONCE: u64 = 64;
+const LOAD_MILLIS: u64 = 2_000;
+const PROPOSALS_PER_MILLI: u64 = 64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 struct Bytes;
@@ -40,9 +39,9 @@ impl Payload for Bytes {
 
 impl App for Bytes {
     type Output = ();
-    type Rules = ();
+    type Options = ();
 
-    fn fresh() -> u64 {
+    fn initial_state() -> u64 {
         0
     }
     fn apply(state: &mut u64, _: Index, _: &[u64; 2], (): &()) {
@@ -50,23 +49,28 @@ impl App for Bytes {
     }
 }
 
-type Site = World<Host<Bytes>>;
+type HostWorld = World<Host<Bytes>>;
 type Events = Vec<Event<Host<Bytes>>>;
 
-fn now() -> Duration {
+fn now() -> std::time::Duration {
     let spent = clock_gettime(ClockId::ProcessCPUTime);
-    Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
+    std::time::Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
 
-fn site(groups: u32, quiet_after: u32, linger: Span) -> Site {
+fn build_world(groups: u32, quiet_after: u32, linger: Duration) -> HostWorld {
     let mut world = World::new(1, LinkProfile::default());
-    let members = Rc::new(Membership::of((0..HOSTS).map(NodeId)));
+    let members = Rc::new(Membership::from_voters((0..HOSTS).map(NodeId)));
     let groups: Vec<_> = (0..groups).map(|group| (GroupId(group), members.clone())).collect();
     let mut out = Vec::new();
     for host in 0..HOSTS {
-        let chance = Rng::derive(1, u64::from(host)).bits();
-        let config =
-            Config { groups: groups.clone(), chance, quiet_after, linger, ..Config::default() };
+        let chance = Rng::derive(1, u64::from(host)).next_u64();
+        let config = Config {
+            groups: groups.clone(),
+            seed: chance,
+            quiesce_after: quiet_after,
+            linger,
+            ..Config::default()
+        };
         world.add(u64::from(host), Rc::new(config), DiskProfile::default());
     }
     for host in 0..HOSTS {
@@ -75,58 +79,63 @@ fn site(groups: u32, quiet_after: u32, linger: Span) -> Site {
     world
 }
 
-fn pass(world: &mut Site, span: Span, out: &mut Events, mut count: impl FnMut(&Events)) {
+fn advance(
+    world: &mut HostWorld,
+    span: Duration,
+    out: &mut Events,
+    mut count: impl FnMut(&Events),
+) {
     let until = world.now() + span;
-    while world.due().is_some_and(|due| due <= until) {
+    while world.next_due().is_some_and(|due| due <= until) {
         world.step(out);
         count(out);
         out.clear();
     }
-    world.wait(until);
+    world.advance_to(until);
 }
 
 /// Events a simulated second.
 fn idle(groups: u32, quiet_after: u32) -> u64 {
-    let mut world = site(groups, quiet_after, Span::ZERO);
+    let mut world = build_world(groups, quiet_after, Duration::ZERO);
     let mut events = 0;
     let mut out = Vec::new();
-    pass(&mut world, Span::seconds(8), &mut out, |_| {});
-    pass(&mut world, Span::seconds(10), &mut out, |out| events += out.len() as u64);
+    advance(&mut world, Duration::seconds(8), &mut out, |_| {});
+    advance(&mut world, Duration::seconds(10), &mut out, |out| events += out.len() as u64);
     events / 10
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Load {
+struct LoadStats {
     /// Proposals a second of processor time.
     rate: f64,
     messages: f64,
     writes: f64,
-    whole: bool,
+    all_committed: bool,
 }
 
-fn leader(world: &Site, group: u32) -> Option<NodeId> {
+fn leader(world: &HostWorld, group: u32) -> Option<NodeId> {
     (0..HOSTS).map(NodeId).find(|host| {
         let member = world.machine(*host).and_then(|it| it.member(GroupId(group)));
         member.is_some_and(|member| member.node().role() == Role::Leader)
     })
 }
 
-fn loaded(groups: u32) -> Load {
-    let mut best = Load::default();
+fn loaded(groups: u32) -> LoadStats {
+    let mut best = LoadStats::default();
     for _ in 0..ROUNDS {
-        let mut world = site(groups, Config::default().quiet_after, Span::micros(500));
+        let mut world = build_world(groups, Config::default().quiesce_after, Duration::micros(500));
         let mut out = Vec::new();
-        pass(&mut world, Span::seconds(4), &mut out, |_| {});
+        advance(&mut world, Duration::seconds(4), &mut out, |_| {});
         let leaders: Vec<_> = (0..groups).map(|group| leader(&world, group)).collect();
         let (mut messages, mut writes) = (0_u64, 0_u64);
         let started = now();
         let mut count = |out: &Events| {
             for event in out {
-                messages += u64::from(matches!(event.kind, Kind::Sent { .. }));
-                writes += u64::from(matches!(event.kind, Kind::Landed { .. }));
+                messages += u64::from(matches!(event.kind, SimEventKind::Sent { .. }));
+                writes += u64::from(matches!(event.kind, SimEventKind::WriteCompleted { .. }));
             }
         };
-        for number in 0..LOADED * AT_ONCE {
+        for number in 0..LOAD_MILLIS * PROPOSALS_PER_MILLI {
             let group = (number % u64::from(groups)) as u32;
             if let Some(leader) = leaders[group as usize] {
                 let request = RaftRequest::Propose(vec![[number, number]]);
@@ -134,23 +143,23 @@ fn loaded(groups: u32) -> Load {
                 count(&out);
                 out.clear();
             }
-            if number % AT_ONCE == AT_ONCE - 1 {
-                pass(&mut world, Span::millis(1), &mut out, &mut count);
+            if number % PROPOSALS_PER_MILLI == PROPOSALS_PER_MILLI - 1 {
+                advance(&mut world, Duration::millis(1), &mut out, &mut count);
             }
         }
-        pass(&mut world, Span::millis(200), &mut out, &mut count);
+        advance(&mut world, Duration::millis(200), &mut out, &mut count);
         let spent = now().checked_sub(started).unwrap_or_default().as_secs_f64();
-        let all = (LOADED * AT_ONCE) as f64;
+        let all = (LOAD_MILLIS * PROPOSALS_PER_MILLI) as f64;
         let applied: u64 = (0..groups)
             .filter_map(|group| world.machine(NodeId(0)).and_then(|it| it.member(GroupId(group))))
             .map(|member| *member.state())
             .sum();
         if all / spent > best.rate {
-            best = Load {
+            best = LoadStats {
                 rate: all / spent,
                 messages: messages as f64 / all,
                 writes: writes as f64 / all,
-                whole: applied == LOADED * AT_ONCE,
+                all_committed: applied == LOAD_MILLIS * PROPOSALS_PER_MILLI,
             };
         }
     }
@@ -158,25 +167,35 @@ fn loaded(groups: u32) -> Load {
 }
 
 pub(crate) fn groups() -> bool {
-    let quiet = Config::default().quiet_after;
+    let quiet = Config::default().quiesce_after;
     let (one, awake) = (idle(1, 0), idle(100, 0));
     let (resting, many) = (idle(100, quiet), idle(1_000, quiet));
-    let mut held = true;
+    let mut passed = true;
     let events = |count: u64| format!("{count} events/s");
-    held &= say("idle: one group, never quiet", &events(one), "the measure", one > 0);
-    held &=
-        say("idle: 100 groups, never quiet", &events(awake), "(heartbeats share envelopes)", true);
-    held &= say("idle: 100 groups", &events(resting), "at most 3 times one", resting <= 3 * one);
-    held &= say("idle: 1,000 groups", &events(many), "at most 3 times one", many <= 3 * one);
+    passed &= report_target("idle: one group, never quiet", &events(one), "the measure", one > 0);
+    passed &= report_target(
+        "idle: 100 groups, never quiet",
+        &events(awake),
+        "(heartbeats share envelopes)",
+        true,
+    );
+    passed &= report_target(
+        "idle: 100 groups",
+        &events(resting),
+        "at most 3 times one",
+        resting <= 3 * one,
+    );
+    passed &=
+        report_target("idle: 1,000 groups", &events(many), "at most 3 times one", many <= 3 * one);
     for groups in [1, 100, 1_000] {
         let load = loaded(groups);
-        let what = format!("loaded: {groups} groups");
-        let figure = format!("{:.0} /s", load.rate);
+        let label = format!("loaded: {groups} groups");
+        let measured = format!("{:.0} /s", load.rate);
         let more = format!(
             "proposals of processor time; {:.2} messages and {:.2} writes each",
             load.messages, load.writes
         );
-        held &= say(&what, &figure, &more, load.whole);
+        passed &= report_target(&label, &measured, &more, load.all_committed);
     }
-    held
+    passed
 }

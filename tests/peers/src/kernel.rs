@@ -8,35 +8,46 @@ use std::collections::BinaryHeap;
 use std::hint::black_box;
 
 use shardlab::base::Rng;
-use shardlab::session::measure::ping;
+use shardlab::session::benchmark::ping;
 
-use crate::measure::{rate, say};
+use crate::measure::{rate, report_target};
 
 const EVENTS: u64 = 1_000_000;
-const NEEDED: f64 = 5e6;
+const MIN_EVENTS_PER_SECOND: f64 = 5e6;
 
 pub(crate) fn kernel() -> bool {
     println!("kernel: every node calls its neighbour as soon as it has its answer");
     let mut rates = Vec::new();
-    let mut held = true;
+    let mut passed = true;
     for nodes in [5, 50, 1_000] {
         let ours = rate_of(nodes);
         let heap = rate(|| bare_heap(u64::from(nodes)));
-        let figure = format!("{:.2} M events/s", ours / 1e6);
+        let measured = format!("{:.2} M events/s", ours / 1e6);
         let published = rate(|| crate::nexosim::ping(nodes as usize, EVENTS).unwrap_or_default());
-        let wanted = format!(
+        let target = format!(
             "5 M/s; NeXosim does {:.2} M/s, a bare heap {:.2} M/s, {:.1} times as many",
             published / 1e6,
             heap / 1e6,
             heap / ours
         );
-        held &= say(&format!("  {nodes} nodes"), &figure, &wanted, nodes > 5 || ours >= NEEDED);
+        passed &= report_target(
+            &format!("  {nodes} nodes"),
+            &measured,
+            &target,
+            nodes > 5 || ours >= MIN_EVENTS_PER_SECOND,
+        );
         rates.push(ours);
     }
     let slowest = rates.iter().copied().fold(f64::INFINITY, f64::min);
     let factor = rates[0] / slowest;
-    let figure = format!("{factor:.2} times");
-    held & say("  cost of an event, 1000 nodes against 5", &figure, "at most 2", factor <= 2.0)
+    let measured = format!("{factor:.2} times");
+    passed
+        & report_target(
+            "  cost of an event, 1000 nodes against 5",
+            &measured,
+            "at most 2",
+            factor <= 2.0,
+        )
 }
 
 pub(crate) fn rate_of(nodes: u32) -> f64 {

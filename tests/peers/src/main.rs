@@ -36,46 +36,46 @@ fn main() {
             return;
         }
     }
-    let wanted = |name: &str| names.is_empty() || names.iter().any(|it| it == name);
-    let mut held = true;
+    let selected = |name: &str| names.is_empty() || names.iter().any(|it| it == name);
+    let mut passed = true;
     // Must run first: reuse of freed memory would hide RSS growth.
-    if wanted("seek") {
-        held &= seek::seek();
+    if selected("seek") {
+        passed &= seek::seek();
     }
-    if wanted("kernel") {
-        held &= kernel::kernel();
+    if selected("kernel") {
+        passed &= kernel::kernel();
     }
-    if wanted("placement") {
-        held &= placement::placement();
-        held &= survey::survey();
+    if selected("placement") {
+        passed &= placement::placement();
+        passed &= survey::survey();
     }
     if names.iter().any(|name| name == "survey") {
-        held &= survey::survey();
+        passed &= survey::survey();
     }
-    if wanted("raft") {
-        held &= raft::raft();
+    if selected("raft") {
+        passed &= raft::raft();
     }
-    if wanted("groups") {
-        held &= groups::groups();
+    if selected("groups") {
+        passed &= groups::groups();
     }
-    if wanted("shards") {
-        held &= shards::shards();
+    if selected("shards") {
+        passed &= shards::shards();
     }
-    if wanted("check") {
-        held &= check::check();
-        held &= isolation::isolation();
+    if selected("check") {
+        passed &= check::check();
+        passed &= isolation::isolation();
     }
-    if wanted("store") {
-        held &= store::store();
+    if selected("store") {
+        passed &= store::store();
     }
-    if wanted("txn") {
-        held &= txn::txn();
+    if selected("txn") {
+        passed &= txn::txn();
     }
-    if wanted("sql") {
-        held &= sql::sql() & tpch::tpch() & records::records();
+    if selected("sql") {
+        passed &= sql::sql() & tpch::tpch() & records::records();
     }
     if names.iter().any(|name| name == "records") {
-        held &= records::records();
+        passed &= records::records();
     }
-    std::process::exit(i32::from(!held));
+    std::process::exit(i32::from(!passed));
 }

@@ -16,7 +16,7 @@ pub(crate) fn rate(mut work: impl FnMut() -> u64) -> f64 {
 }
 
 /// Prints a measurement with its target and returns `passed`.
-pub(crate) fn say(what: &str, figure: &str, wanted: &str, held: bool) -> bool {
-    println!("{what:<44} {figure:>16}   {} {wanted}", if held { "holds:" } else { "MISSED:" });
-    held
+pub(crate) fn report_target(label: &str, measured: &str, target: &str, passed: bool) -> bool {
+    println!("{label:<44} {measured:>16}   {} {target}", if passed { "holds:" } else { "MISSED:" });
+    passed
 }

@@ -10,7 +10,7 @@ use nexosim::time::MonotonicTime;
 use serde::{Deserialize, Serialize};
 
 /// Counts sends and deliveries.
-static HAPPENED: AtomicU64 = AtomicU64::new(0);
+static EVENT_COUNT: AtomicU64 = AtomicU64::new(0);
 
 /// A node with a wire to its neighbour and one back to who calls it.
 #[derive(Default, Serialize, Deserialize)]
@@ -33,18 +33,18 @@ impl Caller {
         self.chance ^= self.chance << 13;
         self.chance ^= self.chance >> 7;
         self.chance ^= self.chance << 17;
-        HAPPENED.fetch_add(1, Ordering::Relaxed);
+        EVENT_COUNT.fetch_add(1, Ordering::Relaxed);
         Duration::from_micros(500 + self.chance % 1_000)
     }
 
     fn called(&mut self, number: u32, context: &Context<Self>) {
-        HAPPENED.fetch_add(1, Ordering::Relaxed);
+        EVENT_COUNT.fetch_add(1, Ordering::Relaxed);
         let way = self.way();
         let _ = context.schedule_event(way, schedulable!(Self::send_answer), number);
     }
 
     fn answered(&mut self, number: u32, context: &Context<Self>) {
-        HAPPENED.fetch_add(1, Ordering::Relaxed);
+        EVENT_COUNT.fetch_add(1, Ordering::Relaxed);
         let way = self.way();
         let _ = context.schedule_event(way, schedulable!(Self::send_call), number.wrapping_add(1));
     }
@@ -78,10 +78,10 @@ pub(crate) fn ping(nodes: usize, events: u64) -> Result<u64, SimulationError> {
     for (node, (caller, mailbox)) in callers.into_iter().zip(boxes).enumerate() {
         bench = bench.add_model(caller, mailbox, &node.to_string());
     }
-    HAPPENED.store(0, Ordering::Relaxed);
+    EVENT_COUNT.store(0, Ordering::Relaxed);
     let mut simulation = bench.init(MonotonicTime::EPOCH)?;
-    while HAPPENED.load(Ordering::Relaxed) < events {
+    while EVENT_COUNT.load(Ordering::Relaxed) < events {
         simulation.step()?;
     }
-    Ok(HAPPENED.load(Ordering::Relaxed))
+    Ok(EVENT_COUNT.load(Ordering::Relaxed))
 }

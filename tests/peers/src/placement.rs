@@ -12,13 +12,13 @@ use maglev::ConsistentHasher as _;
 use rustix::time::{ClockId, clock_gettime};
 use shardlab::base::NodeId;
 use shardlab::base::hash::mix;
-use shardlab::placement::maglev::fill;
-use shardlab::placement::slots::Slotting;
+use shardlab::placement::maglev::populate;
+use shardlab::placement::slots::SlotHash;
 use shardlab::placement::{
-    Anchor, Jump, Maglev, Modulo, Place, Placement, Rendezvous, Ring, Slots, Spot,
+    Anchor, HashedKey, Jump, Maglev, Modulo, NodeSpec, Placement, Rendezvous, Ring, Slots,
 };
 
-use crate::measure::say;
+use crate::measure::report_target;
 
 const VNODES: u32 = 150;
 const KEYS: usize = 65_536;
@@ -75,19 +75,19 @@ impl conhash::Node for Named {
 }
 
 /// Looks up all keys and sums the results.
-type Looker = Box<dyn Fn(&[u64]) -> u64>;
-type Contestant = (&'static str, Looker);
+type BatchLookup = Box<dyn Fn(&[u64]) -> u64>;
+type Contestant = (&'static str, BatchLookup);
 
 /// The loop is compiled together with the lookup, so that no call lies between.
-fn looker(look: impl Fn(u64) -> u64 + 'static) -> Looker {
-    Box::new(move |keys| keys.iter().fold(0, |sum, key| sum.wrapping_add(look(*key))))
+fn batch_lookup(lookup: impl Fn(u64) -> u64 + 'static) -> BatchLookup {
+    Box::new(move |keys| keys.iter().fold(0, |sum, key| sum.wrapping_add(lookup(*key))))
 }
 
 /// The plainest ring: a sorted row and a binary search.
 #[derive(Clone)]
-struct Row(Vec<(u64, u32)>);
+struct ReferenceRing(Vec<(u64, u32)>);
 
-impl Row {
+impl ReferenceRing {
     fn points(node: u32) -> Vec<(u64, u32)> {
         let point = |number| (mix(u64::from(node) << 32 | u64::from(number)), node);
         let mut points: Vec<(u64, u32)> = (0..VNODES).map(point).collect();
@@ -147,26 +147,26 @@ impl Row {
     }
 }
 
-fn places<P: Placement>(mut placement: P, nodes: u32) -> P {
+fn with_nodes<P: Placement>(mut placement: P, nodes: u32) -> P {
     for number in 0..nodes {
         let name = format!("n{number}");
-        placement.join(&Place { node: NodeId(number), name: &name, weight: 100 });
+        placement.join(&NodeSpec { node: NodeId(number), name: &name, weight: 100 });
     }
     placement
 }
 
-fn spot(key: u64) -> Spot<'static> {
-    Spot { position: mix(key), key: &[] }
+fn spot(key: u64) -> HashedKey<'static> {
+    HashedKey { position: mix(key), key: &[] }
 }
 
-fn owner(placement: impl Placement + 'static) -> Looker {
-    looker(move |key| placement.owner(spot(key)).map_or(0, |node| u64::from(node.0)))
+fn owner(placement: impl Placement + 'static) -> BatchLookup {
+    batch_lookup(move |key| placement.owner(spot(key)).map_or(0, |node| u64::from(node.0)))
 }
 
 fn contestants(nodes: u32) -> Vec<Contestant> {
-    let row = Row::of(nodes);
+    let row = ReferenceRing::of(nodes);
     let three = row.clone();
-    let ring = places(Ring::new(VNODES), nodes);
+    let ring = with_nodes(Ring::new(VNODES), nodes);
     let walk = ring.clone();
     let mut sip: hashring::HashRing<Vnode> = hashring::HashRing::new();
     let mut fast: hashring::HashRing<Vnode, BuildMix> = hashring::HashRing::with_hasher(BuildMix);
@@ -192,44 +192,49 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
     let jumper = jumphash::JumpHasher::new();
     let table = maglev::Maglev::with_hasher(ids, BuildMix);
     vec![
-        ("reference: sorted row, binary search", looker(move |key| row.get(mix(key)).into())),
-        ("ring", looker(move |key| ring.at(mix(key)).map_or(0, |node| node.0.into()))),
-        ("hashring 0.3.6, as shipped", looker(move |key| get(sip.get(&key).map(|node| node.0)))),
-        ("hashring 0.3.6, mix", looker(move |key| get(fast.get(&key).map(|node| node.0)))),
-        ("consistent_hash_ring 0.8.0, as shipped", looker(move |key| (*fnv.get(key)).into())),
-        ("consistent_hash_ring 0.8.0, mix", looker(move |key| (*mixed.get(key)).into())),
+        ("reference: sorted row, binary search", batch_lookup(move |key| row.get(mix(key)).into())),
+        ("ring", batch_lookup(move |key| ring.owner_at(mix(key)).map_or(0, |node| node.0.into()))),
+        (
+            "hashring 0.3.6, as shipped",
+            batch_lookup(move |key| get(sip.get(&key).map(|node| node.0))),
+        ),
+        ("hashring 0.3.6, mix", batch_lookup(move |key| get(fast.get(&key).map(|node| node.0)))),
+        ("consistent_hash_ring 0.8.0, as shipped", batch_lookup(move |key| (*fnv.get(key)).into())),
+        ("consistent_hash_ring 0.8.0, mix", batch_lookup(move |key| (*mixed.get(key)).into())),
         (
             "conhash 0.5.1",
-            looker(move |key| con.get(&key.to_le_bytes()).map_or(0, |node| node.0.len() as u64)),
+            batch_lookup(move |key| {
+                con.get(&key.to_le_bytes()).map_or(0, |node| node.0.len() as u64)
+            }),
         ),
-        ("hash-rings 1.1.0, mix", looker(move |key| (*tree.get_node(&key)).into())),
-        ("three copies: reference", looker(move |key| three.three(mix(key))[2].into())),
+        ("hash-rings 1.1.0, mix", batch_lookup(move |key| (*tree.get_node(&key)).into())),
+        ("three copies: reference", batch_lookup(move |key| three.three(mix(key))[2].into())),
         (
             "three copies: ring",
-            looker(move |key| {
+            batch_lookup(move |key| {
                 walk.owners(spot(key), 3).as_slice().last().map_or(0, |node| node.0.into())
             }),
         ),
-        ("modulo", owner(places(Modulo::default(), nodes))),
-        ("slots", owner(places(Slots::new(16_384, Slotting::Even), nodes))),
-        ("jump", owner(places(Jump::default(), nodes))),
-        ("jumphash 0.1.9", looker(move |key| jumper.slot(&key, nodes).into())),
+        ("modulo", owner(with_nodes(Modulo::default(), nodes))),
+        ("slots", owner(with_nodes(Slots::new(16_384, SlotHash::Even), nodes))),
+        ("jump", owner(with_nodes(Jump::default(), nodes))),
+        ("jumphash 0.1.9", batch_lookup(move |key| jumper.slot(&key, nodes).into())),
         (
             "maglev",
             owner({
                 let mut table = Maglev::new(65_537);
                 let names: Vec<String> = (0..nodes).map(|number| format!("n{number}")).collect();
-                let all: Vec<Place<'_>> = (0..nodes)
+                let all: Vec<NodeSpec<'_>> = (0..nodes)
                     .zip(&names)
-                    .map(|(number, name)| Place { node: NodeId(number), name, weight: 100 })
+                    .map(|(number, name)| NodeSpec { node: NodeId(number), name, weight: 100 })
                     .collect();
                 table.join_all(&all);
                 table
             }),
         ),
-        ("maglev 0.2.1, mix", looker(move |key| get(table.get(&key).copied()))),
-        ("anchor", owner(places(Anchor::new(nodes * 2), nodes))),
-        ("rendezvous", owner(places(Rendezvous::default(), nodes))),
+        ("maglev 0.2.1, mix", batch_lookup(move |key| get(table.get(&key).copied()))),
+        ("anchor", owner(with_nodes(Anchor::new(nodes * 2), nodes))),
+        ("rendezvous", owner(with_nodes(Rendezvous::default(), nodes))),
     ]
 }
 
@@ -242,11 +247,11 @@ fn lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
     let keys: Vec<u64> = (0..KEYS as u64).map(|n| mix(n ^ 0x5eed)).collect();
     let mut times = vec![Vec::new(); contestants.len()];
     for round in 0..=ROUNDS {
-        for (at, (_, look)) in contestants.iter().enumerate() {
+        for (at, (_, lookup)) in contestants.iter().enumerate() {
             let (mut count, mut sum, start) = (0_u64, 0_u64, now());
             while now() - start < SLICE {
                 let first = (count as usize * 997) % (KEYS - 4_096);
-                sum = sum.wrapping_add(look(black_box(&keys[first..first + 4_096])));
+                sum = sum.wrapping_add(lookup(black_box(&keys[first..first + 4_096])));
                 count += 4_096;
             }
             black_box(sum);
@@ -259,9 +264,9 @@ fn lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
     let reference = times[0].clone();
     times
         .iter()
-        .map(|own| {
-            let mut ratios: Vec<f64> = own.iter().zip(&reference).map(|(a, b)| a / b).collect();
-            (median(&mut own.clone()), median(&mut ratios))
+        .map(|samples| {
+            let mut ratios: Vec<f64> = samples.iter().zip(&reference).map(|(a, b)| a / b).collect();
+            (median(&mut samples.clone()), median(&mut ratios))
         })
         .collect()
 }
@@ -289,12 +294,12 @@ fn ratio(mut one: impl FnMut(), mut two: impl FnMut()) -> (f64, f64) {
 }
 
 /// Table population as written in the Maglev paper.
-fn plain_maglev(size: u32, orders: &[(u32, u32)]) -> Vec<u32> {
+fn plain_maglev(size: u32, permutations: &[(u32, u32)]) -> Vec<u32> {
     let mut table = vec![u32::MAX; size as usize];
-    let mut next = vec![0_u64; orders.len()];
+    let mut next = vec![0_u64; permutations.len()];
     let mut filled = 0;
     loop {
-        for (node, (offset, skip)) in orders.iter().enumerate() {
+        for (node, (offset, skip)) in permutations.iter().enumerate() {
             let slot = |turn: u64| (u64::from(*offset) + turn * u64::from(*skip)) % u64::from(size);
             let mut at = slot(next[node]) as usize;
             while table[at] != u32::MAX {
@@ -312,7 +317,7 @@ fn plain_maglev(size: u32, orders: &[(u32, u32)]) -> Vec<u32> {
 }
 
 pub(crate) fn placement() -> bool {
-    let mut held = true;
+    let mut passed = true;
     for (nodes, bar) in [(10, 0.30), (100, 0.25), (1_000, 0.12)] {
         let all = contestants(nodes);
         let found = lookups(&all);
@@ -324,7 +329,7 @@ pub(crate) fn placement() -> bool {
             all.iter().zip(&found).find(|((n, _), _)| n.starts_with(name)).map_or(1.0, |(_, f)| f.1)
         };
         let ring = of("ring");
-        held &= say(
+        passed &= report_target(
             &format!("a lookup on the ring, {nodes} nodes"),
             &format!("{ring:.2}"),
             &format!("at most {bar:.2} of the reference"),
@@ -337,7 +342,7 @@ pub(crate) fn placement() -> bool {
             .filter(|((name, _), _)| published.iter().any(|it| name.starts_with(it)))
             .map(|(_, (_, ratio))| *ratio)
             .fold(f64::MAX, f64::min);
-        held &= say(
+        passed &= report_target(
             "the fastest published ring takes",
             &format!("{:.1} times ours", fastest / ring),
             "at least 4 times",
@@ -345,23 +350,23 @@ pub(crate) fn placement() -> bool {
         );
         let copies = of("three copies: ring") / of("three copies: reference");
         let to_lookup = of("three copies: ring");
-        held &= say(
+        passed &= report_target(
             "three distinct copies",
             &format!("{to_lookup:.2}"),
             &format!("within 2 of a lookup of the reference ({copies:.2} of its walk)"),
             to_lookup <= 2.0,
         );
     }
-    held &= joins();
-    held & tables()
+    passed &= joins();
+    passed & tables()
 }
 
 fn joins() -> bool {
-    let mut held = true;
+    let mut passed = true;
     for nodes in [10_u32, 100, 1_000] {
-        let row = Row::of(nodes);
-        let ring = places(Ring::new(VNODES), nodes);
-        let place = Place { node: NodeId(nodes), name: "newcomer", weight: 100 };
+        let row = ReferenceRing::of(nodes);
+        let ring = with_nodes(Ring::new(VNODES), nodes);
+        let place = NodeSpec { node: NodeId(nodes), name: "newcomer", weight: 100 };
         // Cloning is excluded from the timing; computing the points is included.
         let mut copies: Vec<Ring> = (0..2 * ROUNDS + 1).map(|_| ring.clone()).collect();
         let (ratio, micros) = ratio(
@@ -371,26 +376,31 @@ fn joins() -> bool {
                     std::mem::forget(black_box(ring));
                 }
             },
-            || std::mem::forget(black_box(row.merged(&Row::points(black_box(nodes))))),
+            || std::mem::forget(black_box(row.merged(&ReferenceRing::points(black_box(nodes))))),
         );
-        let (what, figure) = (
+        let (label, measured) = (
             format!("one node joins {nodes}, index included"),
             format!("{micros:.0} µs, {ratio:.2}"),
         );
         if nodes < 1_000 {
             // The bound is for a thousand nodes; with few, working the points out is most of it.
-            println!("{what:<44} {figure:>16}   of a plain sorted merge");
+            println!("{label:<44} {measured:>16}   of a plain sorted merge");
         } else {
-            held &= say(&what, &figure, "within 1.5 of a plain sorted merge", ratio <= 1.5);
+            passed &= report_target(
+                &label,
+                &measured,
+                "within 1.5 of a plain sorted merge",
+                ratio <= 1.5,
+            );
         }
     }
-    held
+    passed
 }
 
 fn tables() -> bool {
-    let mut held = true;
+    let mut passed = true;
     for (nodes, size) in [(10_u32, 65_537_u32), (100, 65_537), (1_000, 65_537), (100, 655_373)] {
-        let orders: Vec<(u32, u32)> = (0..nodes)
+        let permutations: Vec<(u32, u32)> = (0..nodes)
             .map(|node| {
                 let hash = mix(node.into());
                 ((hash % u64::from(size)) as u32, (hash >> 32) as u32 % (size - 1) + 1)
@@ -398,15 +408,15 @@ fn tables() -> bool {
             .collect();
         let weights = vec![100; nodes as usize];
         let (ratio, micros) = ratio(
-            || drop(black_box(fill(size, black_box(&orders), &weights))),
-            || drop(black_box(plain_maglev(size, black_box(&orders)))),
+            || drop(black_box(populate(size, black_box(&permutations), &weights))),
+            || drop(black_box(plain_maglev(size, black_box(&permutations)))),
         );
-        held &= say(
+        passed &= report_target(
             &format!("maglev's table, {nodes} nodes, {size} slots"),
             &format!("{micros:.0} µs, {ratio:.2}"),
             "within 1.2 of the plainest one",
             ratio <= 1.2,
         );
     }
-    held
+    passed
 }

@@ -18,8 +18,8 @@ const MODULE: &str = "github.com/anishathalye/porcupine";
 /// Porcupine, built and waiting for histories.
 pub(crate) struct Porcupine {
     child: Child,
-    ask: ChildStdin,
-    answers: BufReader<ChildStdout>,
+    stdin: ChildStdin,
+    stdout: BufReader<ChildStdout>,
 }
 
 #[derive(Deserialize)]
@@ -38,10 +38,10 @@ impl Porcupine {
             .stdout(Stdio::piped())
             .spawn()
             .map_err(|error| error.to_string())?;
-        let (Some(ask), Some(answers)) = (child.stdin.take(), child.stdout.take()) else {
+        let (Some(stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
             return Err("it has no pipes".to_owned());
         };
-        Ok(Self { child, ask, answers: BufReader::new(answers) })
+        Ok(Self { child, stdin, stdout: BufReader::new(stdout) })
     }
 
     /// Returns CPU seconds and the verdict, which is unknown after `limit` seconds.
@@ -50,15 +50,15 @@ impl Porcupine {
         history: &History,
         limit: f64,
     ) -> Result<(f64, Verdict), String> {
-        let fell = |error: std::io::Error| format!("Porcupine: {error}");
-        self.ask.write_all(dump(history, limit)?.as_bytes()).map_err(fell)?;
+        let io_error = |error: std::io::Error| format!("Porcupine: {error}");
+        self.stdin.write_all(dump(history, limit)?.as_bytes()).map_err(io_error)?;
         let mut line = String::new();
-        self.answers.read_line(&mut line).map_err(fell)?;
+        self.stdout.read_line(&mut line).map_err(io_error)?;
         let answer: Answer =
             serde_json::from_str(&line).map_err(|error| format!("{line}: {error}"))?;
         let verdict = match answer.verdict.as_str() {
             "yes" => Verdict::Linearizable,
-            "no" => Verdict::Not,
+            "no" => Verdict::NotLinearizable,
             _ => Verdict::Unknown,
         };
         Ok((answer.seconds, verdict))
@@ -79,8 +79,8 @@ pub(crate) fn source() -> Option<PathBuf> {
 /// Compiles the driver into a folder of its own, with the module from where it can be had.
 fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
     std::fs::create_dir_all(scratch).map_err(|error| error.to_string())?;
-    let told = driver.join("go.mod");
-    let mut module = std::fs::read_to_string(told).map_err(|error| error.to_string())?;
+    let go_mod = driver.join("go.mod");
+    let mut module = std::fs::read_to_string(go_mod).map_err(|error| error.to_string())?;
     if let Some(source) = source() {
         let source = source.canonicalize();
         let source = source.map_err(|error| format!("the folder of {SOURCE}: {error}"))?;
@@ -95,8 +95,8 @@ fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
     if built.status.success() {
         return Ok(program);
     }
-    let words = String::from_utf8_lossy(&built.stderr);
-    Err(words.trim().lines().last().unwrap_or("go says nothing").to_owned())
+    let stderr = String::from_utf8_lossy(&built.stderr);
+    Err(stderr.trim().lines().last().unwrap_or("go says nothing").to_owned())
 }
 
 /// Serializes a history for the driver. Omits unobservable operations. Pending operations return at
@@ -107,7 +107,7 @@ fn dump(history: &History, limit: f64) -> Result<String, String> {
     for (id, operation) in history.operations.iter().enumerate() {
         let (verb, one, two) = match operation.input {
             Input::Get if operation.output == Output::Unknown => continue,
-            _ if operation.output == Output::Never => continue,
+            _ if operation.output == Output::Failed => continue,
             Input::Get => ('g', ABSENT, ABSENT),
             Input::Put(word) => ('p', word, ABSENT),
             Input::Append(word) => ('a', word, ABSENT),
@@ -121,22 +121,22 @@ fn dump(history: &History, limit: f64) -> Result<String, String> {
         let (kind, word) = match operation.output {
             Output::Done => ('d', ABSENT),
             Output::Found(word) | Output::FoundAt(_, word) => ('f', word),
-            Output::Differs => ('n', ABSENT),
-            Output::Unknown | Output::Never => ('u', ABSENT),
+            Output::Mismatch => ('n', ABSENT),
+            Output::Unknown | Output::Failed => ('u', ABSENT),
         };
         let Symbol(key) = operation.key;
         let call = format!("call {id} {key} {verb} {} {}\n", one.0, two.0);
-        events.push((operation.call, call));
-        events.push((operation.back, format!("back {id} {kind} {}\n", word.0)));
+        events.push((operation.call_time, call));
+        events.push((operation.return_time, format!("back {id} {kind} {}\n", word.0)));
     }
     // Timestamps are unique except for pending returns.
     events.sort_by_key(|(moment, _)| (*moment == OPEN, *moment));
-    let (words, start) = (history.words.len() as u32, history.start.0);
+    let (symbol_count, start) = (history.symbols.len() as u32, history.initial_value.0);
     let (count, appends) = (events.len(), u8::from(appends));
     let limit = (limit * 1e3) as u64;
-    let mut text = format!("history {limit} {words} {count} {start} {appends}\n");
-    for word in (0..words).map(Symbol) {
-        for byte in history.words.text(word).bytes() {
+    let mut text = format!("history {limit} {symbol_count} {count} {start} {appends}\n");
+    for word in (0..symbol_count).map(Symbol) {
+        for byte in history.symbols.text(word).bytes() {
             let _ = write!(text, "{byte:02x}");
         }
         text.push('\n');

@@ -9,19 +9,18 @@
 
 use std::collections::VecDeque;
 use std::rc::Rc;
-use std::time::Duration;
 
 use raft::prelude::*;
 use raft::storage::MemStorage;
 use rustix::time::{ClockId, clock_gettime};
 use shardlab::LABS;
-use shardlab::base::{NodeId, Rng, Span, Time};
-use shardlab::machine::{Effect, Turn};
+use shardlab::base::{Duration, NodeId, Rng, Time};
+use shardlab::machine::{Context, Effect};
 use shardlab::raft as ours;
-use shardlab::session::measure::{GROUP, computed};
+use shardlab::session::benchmark::{RAFT_SCENARIO, run_events};
 use shardlab::sim::{DiskProfile, LinkProfile, World};
 
-use crate::measure::{rate, say};
+use crate::measure::{rate, report_target};
 
 const PROPOSALS: usize = 100_000;
 const ROUNDS: usize = 7;
@@ -29,27 +28,27 @@ const BYTES: usize = 16;
 /// Events of one round of a whole session.
 const SESSION_EVENTS: u32 = 500_000;
 
-fn now() -> Duration {
+fn now() -> std::time::Duration {
     let spent = clock_gettime(ClockId::ProcessCPUTime);
-    Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
+    std::time::Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Cost {
-    time: Duration,
+    time: std::time::Duration,
     messages: u64,
 }
 
 // --- raft-rs -------------------------------------------------------------------------------------
 
-struct Theirs {
+struct RaftRsCluster {
     nodes: Vec<RawNode<MemStorage>>,
     committed: [usize; 3],
     queue: VecDeque<Message>,
     messages: u64,
 }
 
-impl Theirs {
+impl RaftRsCluster {
     fn new(batch: bool) -> Result<Self, raft::Error> {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let nodes = (1..=3)
@@ -119,11 +118,11 @@ impl Theirs {
         let started = now();
         let mut done = 0;
         while done < PROPOSALS {
-            let handful = batch.min(PROPOSALS - done);
-            for number in 0..handful {
+            let batch_len = batch.min(PROPOSALS - done);
+            for number in 0..batch_len {
                 cluster.nodes[0].propose(vec![], data(done + number))?;
             }
-            done += handful;
+            done += batch_len;
             cluster.pump()?;
             assert_eq!(cluster.committed[0], done, "raft-rs has committed all at its leader");
         }
@@ -161,7 +160,7 @@ impl ours::Payload for Bytes {
 
 type Node = ours::Node<Bytes>;
 
-struct Ours {
+struct ShardlabCluster {
     nodes: Vec<(Node, ours::Durable<Bytes>, Rng)>,
     committed: [usize; 3],
     queue: VecDeque<(NodeId, NodeId, ours::Message<Bytes>)>,
@@ -169,18 +168,22 @@ struct Ours {
     messages: u64,
 }
 
-impl Ours {
+impl ShardlabCluster {
     fn new() -> Self {
-        let members = ours::Membership::of((0..3).map(NodeId)).into();
-        let config =
-            ours::Config { members, window: 256, append_bytes: 1 << 20, ..ours::Config::default() };
+        let members = ours::Membership::from_voters((0..3).map(NodeId)).into();
+        let config = ours::Config {
+            members,
+            max_inflight_appends: 256,
+            max_append_bytes: 1 << 20,
+            ..ours::Config::default()
+        };
         let config = config.into();
         let mut effects = Vec::new();
         let nodes = (0..3).map(|id| {
             let durable = ours::Durable::default();
             let mut rng = Rng::derive(1, u64::from(id));
-            let mut turn = Turn::new(NodeId(id), Time(0), &mut rng, &mut effects);
-            let node = Node::start(&config, &durable, &mut turn);
+            let mut ctx = Context::new(NodeId(id), Time(0), &mut rng, &mut effects);
+            let node = Node::start(&config, &durable, &mut ctx);
             (node, durable, rng)
         });
         let nodes = nodes.collect();
@@ -188,32 +191,34 @@ impl Ours {
         Self { nodes, committed: [0; 3], queue: VecDeque::new(), effects, messages: 0 }
     }
 
-    fn turn(&mut self, at: usize, act: impl FnOnce(&mut Node, &mut Turn<'_, Node>)) {
+    fn with_node(&mut self, at: usize, act: impl FnOnce(&mut Node, &mut Context<'_, Node>)) {
         let mut effects = std::mem::take(&mut self.effects);
         let (node, durable, rng) = &mut self.nodes[at];
         let id = NodeId(at as u32);
-        act(node, &mut Turn::new(id, Time(0), rng, &mut effects));
+        act(node, &mut Context::new(id, Time(0), rng, &mut effects));
         // Writes are durable immediately, so their completion timers fire at once.
         let mut first = 0;
         while first < effects.len() {
-            let mut rang = None;
+            let mut fired = None;
             for effect in effects.drain(first..) {
                 match effect {
                     Effect::Send { to, message } => self.queue.push_back((id, to, message)),
-                    Effect::Save(write) => write.settle(durable),
-                    Effect::Arm { timer: timer @ ours::Timer::Stored(_), .. } => rang = Some(timer),
-                    Effect::Arm { .. } | Effect::Disarm(_) => {}
-                    Effect::Fence | Effect::Reply { .. } | Effect::Note(_) => {}
-                    Effect::Halt | Effect::Fetch { .. } => {}
+                    Effect::Persist(write) => write.apply(durable),
+                    Effect::SetTimer { timer: timer @ ours::Timer::Stored(_), .. } => {
+                        fired = Some(timer)
+                    }
+                    Effect::SetTimer { .. } | Effect::CancelTimer(_) => {}
+                    Effect::Fence | Effect::Reply { .. } | Effect::Trace(_) => {}
+                    Effect::Halt | Effect::ReadDisk { .. } => {}
                 }
             }
             first = 0;
-            if let Some(timer) = rang {
-                node.ring(timer, &mut Turn::new(id, Time(0), rng, &mut effects));
+            if let Some(timer) = fired {
+                node.on_timer(timer, &mut Context::new(id, Time(0), rng, &mut effects));
             }
         }
         while let Some((_, entry)) = node.next_committed() {
-            self.committed[at] += usize::from(matches!(entry.what, ours::What::Command(_)));
+            self.committed[at] += usize::from(matches!(entry.data, ours::EntryData::Command(_)));
         }
         self.effects = effects;
     }
@@ -221,22 +226,22 @@ impl Ours {
     fn pump(&mut self) {
         while let Some((from, to, message)) = self.queue.pop_front() {
             self.messages += 1;
-            self.turn(to.index(), |node, turn| node.receive(from, &message, turn));
+            self.with_node(to.index(), |node, ctx| node.receive(from, &message, ctx));
         }
     }
 
     fn run(batch: usize) -> Cost {
         let mut cluster = Self::new();
-        cluster.turn(0, |node, turn| node.campaign(turn));
+        cluster.with_node(0, |node, ctx| node.campaign(ctx));
         cluster.pump();
         cluster.messages = 0;
         let started = now();
         let mut done = 0;
         while done < PROPOSALS {
-            let handful = batch.min(PROPOSALS - done);
-            let commands = (done..done + handful).map(data).collect();
-            cluster.turn(0, |node, turn| assert!(node.propose(commands, turn).is_ok()));
-            done += handful;
+            let batch_len = batch.min(PROPOSALS - done);
+            let commands = (done..done + batch_len).map(data).collect();
+            cluster.with_node(0, |node, ctx| assert!(node.propose(commands, ctx).is_ok()));
+            done += batch_len;
             cluster.pump();
             assert_eq!(cluster.committed[0], done, "ours has committed all at its leader");
         }
@@ -259,7 +264,7 @@ fn nanos(costs: &mut [Cost]) -> (f64, f64) {
 /// written and hashed, a proposal every 200 microseconds of simulated time.
 fn cluster(proposals: u64) -> u64 {
     let mut world: World<Node> = World::new(7, LinkProfile::default());
-    let members = ours::Membership::of((0..5).map(NodeId)).into();
+    let members = ours::Membership::from_voters((0..5).map(NodeId)).into();
     let config: Rc<_> = ours::Config { members, ..ours::Config::default() }.into();
     let mut out = Vec::new();
     for node in 0..5 {
@@ -269,28 +274,28 @@ fn cluster(proposals: u64) -> u64 {
         world.start(NodeId(node), &mut out);
     }
     let mut until = world.now();
-    let mut run = |world: &mut World<Node>, span: Span| {
+    let mut run = |world: &mut World<Node>, span: Duration| {
         until += span;
-        while world.due().is_some_and(|due| due <= until) {
+        while world.next_due().is_some_and(|due| due <= until) {
             world.step(&mut out);
             if out.len() > 4_096 {
                 out.clear();
             }
         }
-        world.wait(until);
+        world.advance_to(until);
     };
-    run(&mut world, Span::seconds(1));
+    run(&mut world, Duration::seconds(1));
     let leads =
         |node: &NodeId| world.machine(*node).is_some_and(|m| m.role() == ours::Role::Leader);
     let Some(leader) = (0..5).map(NodeId).find(leads) else { return 0 };
-    let mut orders = Vec::new();
+    let mut events = Vec::new();
     for number in 0..proposals {
         let command = data(number as usize);
-        world.request(leader, ours::machine::Request::Propose(vec![command]), &mut orders);
-        orders.clear();
-        run(&mut world, Span::micros(200));
+        world.request(leader, ours::machine::Request::Propose(vec![command]), &mut events);
+        events.clear();
+        run(&mut world, Duration::micros(200));
     }
-    run(&mut world, Span::seconds(1));
+    run(&mut world, Duration::seconds(1));
     let all = (0..5).map(NodeId).filter_map(|node| world.machine(node));
     assert!(all.into_iter().all(|node| node.applied().0 > proposals), "all is applied everywhere");
     u64::from(world.seq())
@@ -300,46 +305,47 @@ pub(crate) fn raft() -> bool {
     println!(
         "raft: three nodes in memory, 16-byte entries, 100,000 proposals, beside raft-rs 0.7.0"
     );
-    let mut held = true;
-    for (batch, ratio_most, messages_most) in [(1, 0.5, 8.0), (64, 0.7, 0.125)] {
+    let mut passed = true;
+    for (batch, max_ratio, max_messages) in [(1, 0.5, 8.0), (64, 0.7, 0.125)] {
         let (mut theirs, mut own) = (Vec::new(), Vec::new());
         for _ in 0..ROUNDS {
-            match Theirs::run(batch) {
+            match RaftRsCluster::run(batch) {
                 Ok(cost) => theirs.push(cost),
                 Err(problem) => {
                     eprintln!("raft-rs: {problem}");
                     return false;
                 }
             }
-            own.push(Ours::run(batch));
+            own.push(ShardlabCluster::run(batch));
         }
         let (a, b) = (nanos(&mut own), nanos(&mut theirs));
         let ratio = a.0 / b.0;
-        let wanted = format!(
-            "at most {ratio_most}: best {:.0} ns a proposal against {:.0}, median {:.0} against {:.0}",
+        let target = format!(
+            "at most {max_ratio}: best {:.0} ns a proposal against {:.0}, median {:.0} against {:.0}",
             a.0, b.0, a.1, b.1
         );
         let name = format!("  {batch} at a time, CPU against raft-rs");
-        held &= say(&name, &format!("{ratio:.2}"), &wanted, ratio <= ratio_most);
+        passed &= report_target(&name, &format!("{ratio:.2}"), &target, ratio <= max_ratio);
         let each = own[0].messages as f64 / PROPOSALS as f64;
         let peer = theirs[0].messages as f64 / PROPOSALS as f64;
-        let wanted = format!("at most {messages_most}; raft-rs {peer:.4}");
+        let target = format!("at most {max_messages}; raft-rs {peer:.4}");
         let name = format!("  {batch} at a time, messages a proposal");
         // The last batch is partial.
         let slack = 8.0 / PROPOSALS as f64;
-        held &= say(&name, &format!("{each:.4}"), &wanted, each <= messages_most + slack);
+        passed &=
+            report_target(&name, &format!("{each:.4}"), &target, each <= max_messages + slack);
     }
     let rate = rate(|| cluster(20_000));
-    let figure = format!("{:.2} M events/s", rate / 1e6);
-    let wanted = "1 M/s at least, with network, disk and trace";
-    held &= say("  a simulated cluster of five", &figure, wanted, rate >= 1e6);
+    let measured = format!("{:.2} M events/s", rate / 1e6);
+    let target = "1 M/s at least, with network, disk and trace";
+    passed &= report_target("  a simulated cluster of five", &measured, target, rate >= 1e6);
     let rate = session_rate();
-    let figure = format!("{:.2} M events/s", rate / 1e6);
-    let wanted = "1 M/s at least, with clients, stores, laws and measures too";
-    held & say("  a session of five", &figure, wanted, rate >= 1e6)
+    let measured = format!("{:.2} M events/s", rate / 1e6);
+    let target = "1 M/s at least, with clients, stores, laws and measures too";
+    passed & report_target("  a session of five", &measured, target, rate >= 1e6)
 }
 
 /// Events a second of a whole session of a replicated store, as the page computes it.
 pub(crate) fn session_rate() -> f64 {
-    rate(|| u64::from(computed(LABS, GROUP, SESSION_EVENTS).event_count()))
+    rate(|| u64::from(run_events(LABS, RAFT_SCENARIO, SESSION_EVENTS).event_count()))
 }

@@ -14,11 +14,11 @@ use sqlparser::ast::{BinaryOperator, Expr, visit_expressions_mut};
 use sqlparser::dialect::SQLiteDialect;
 use sqlparser::parser::Parser;
 
-use crate::measure::say;
-use crate::sql::took;
+use crate::measure::report_target;
+use crate::sql::time_ms;
 
-fn files(folder: &Path, found: &mut Vec<PathBuf>) {
-    for path in folder.read_dir().into_iter().flatten().flatten().map(|it| it.path()) {
+fn files(dir: &Path, found: &mut Vec<PathBuf>) {
+    for path in dir.read_dir().into_iter().flatten().flatten().map(|it| it.path()) {
         // Skip SQLite-specific tests.
         if path.is_dir() && !path.ends_with("evidence") {
             files(&path, found);
@@ -29,7 +29,7 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
 }
 
 /// Operators of one rank are one chain for us, which is worked out from left to right.
-fn rank(expr: &Expr) -> Option<u8> {
+fn precedence(expr: &Expr) -> Option<u8> {
     let Expr::BinaryOp { op, .. } = expr else { return None };
     match op {
         BinaryOperator::Or => Some(1),
@@ -41,13 +41,15 @@ fn rank(expr: &Expr) -> Option<u8> {
 }
 
 /// A text as sqlparser understands it.
-fn spelled_out(text: &str) -> Option<String> {
+fn parenthesize(text: &str) -> Option<String> {
     let parser = Parser::new(&SQLiteDialect {}).with_recursion_limit(400);
     let mut statements = parser.try_with_sql(text).ok()?.parse_statements().ok()?;
     let _ = visit_expressions_mut(&mut statements, |expr| {
-        let own = rank(expr);
+        let own = precedence(expr);
         let parts = match expr {
-            Expr::BinaryOp { left, right, .. } if own.is_some() && rank(left) == own => vec![right],
+            Expr::BinaryOp { left, right, .. } if own.is_some() && precedence(left) == own => {
+                vec![right]
+            }
             Expr::BinaryOp { left, right, .. } => vec![left, right],
             Expr::Between { expr, low, high, .. } => vec![expr, low, high],
             Expr::UnaryOp { expr, .. } if matches!(**expr, Expr::Value(_)) => Vec::new(),
@@ -71,11 +73,11 @@ fn spelled_out(text: &str) -> Option<String> {
 fn tree(text: &str) -> Option<String> {
     let statements = parse(text, Dialect::Sqlite).ok()?;
     let said = format!("{statements:?}");
-    let is_place = |word: &&str| ["from:", "to:", "height:"].contains(word);
+    let is_position = |word: &&str| ["from:", "to:", "height:"].contains(word);
     let mut before = "";
     let words = said.split(' ').filter(|word| {
         let is_number = word.starts_with(|it: char| it.is_ascii_digit());
-        !(is_place(&std::mem::replace(&mut before, word)) && is_number)
+        !(is_position(&std::mem::replace(&mut before, word)) && is_number)
     });
     Some(words.collect())
 }
@@ -95,16 +97,16 @@ pub(crate) fn records() -> bool {
         let mut cluster =
             Cluster::new(Settings { shards: 1, dialect: Dialect::Sqlite, ..Settings::default() });
         let lite = Connection::open_in_memory().expect("SQLite");
-        for some in records.chunks(500) {
-            ours += took(|| some.iter().for_each(|it| drop(cluster.run(&it.sql)))).0;
+        for batch in records.chunks(500) {
+            ours += time_ms(|| batch.iter().for_each(|it| drop(cluster.run(&it.sql)))).0;
             let all = |text: &str| {
                 lite.prepare(text)?.query_map([], |_| Ok(()))?.collect::<Result<(), _>>()
             };
-            theirs += took(|| some.iter().for_each(|it| drop(all(&it.sql)))).0;
+            theirs += time_ms(|| batch.iter().for_each(|it| drop(all(&it.sql)))).0;
         }
         for record in &records {
             count += 1;
-            let Some(other) = spelled_out(&record.sql) else {
+            let Some(other) = parenthesize(&record.sql) else {
                 refused += 1;
                 continue;
             };
@@ -116,8 +118,17 @@ pub(crate) fn records() -> bool {
             }
         }
     }
-    let (ratio, wanted) = (ours / theirs, format!("5x at most; {:.1} s", theirs / 1e3));
+    let (ratio, target) = (ours / theirs, format!("5x at most; {:.1} s", theirs / 1e3));
     let read = format!("none; of {count}, of which sqlparser refuses {refused}");
-    say("sqllogictest on one shard beside SQLite", &format!("{ratio:.2}x"), &wanted, ratio <= 5.0)
-        & say("statements that sqlparser reads otherwise", &differ.to_string(), &read, differ == 0)
+    report_target(
+        "sqllogictest on one shard beside SQLite",
+        &format!("{ratio:.2}x"),
+        &target,
+        ratio <= 5.0,
+    ) & report_target(
+        "statements that sqlparser reads otherwise",
+        &differ.to_string(),
+        &read,
+        differ == 0,
+    )
 }

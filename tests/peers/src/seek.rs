@@ -5,9 +5,9 @@ use std::time::Instant;
 use shardlab::LABS;
 use shardlab::base::{Rng, Time};
 use shardlab::session::Session;
-use shardlab::session::measure::{MILLION, computed};
+use shardlab::session::benchmark::{RING_SCENARIO, run_events};
 
-use crate::measure::say;
+use crate::measure::report_target;
 
 const EVENTS: u32 = 1_000_000;
 const SEEKS: u32 = 200;
@@ -16,34 +16,39 @@ const MEMORY_MB_MAX: f64 = 200.0;
 
 pub(crate) fn seek() -> bool {
     let before = resident_mb();
-    let mut session = computed(LABS, MILLION, EVENTS);
+    let mut session = run_events(LABS, RING_SCENARIO, EVENTS);
     let memory = resident_mb() - before;
     println!("seek: {} events of a ring of 8 nodes with 3 copies", session.event_count());
-    let quick = steps(&mut session);
-    let words = format!("{MEMORY_MB_MAX} MB at most");
+    let quick = measure_seeks(&mut session);
+    let target = format!("{MEMORY_MB_MAX} MB at most");
     quick
-        & say("  memory for all of it", &format!("{memory:.0} MB"), &words, memory <= MEMORY_MB_MAX)
+        & report_target(
+            "  memory for all of it",
+            &format!("{memory:.0} MB"),
+            &target,
+            memory <= MEMORY_MB_MAX,
+        )
 }
 
 /// Seeks to random times and returns whether all met the target.
-pub(crate) fn steps(session: &mut Session) -> bool {
-    let front = session.front();
+pub(crate) fn measure_seeks(session: &mut Session) -> bool {
+    let front = session.frontier_time();
     let mut rng = Rng::derive(7, 7);
-    let mut spans: Vec<f64> = Vec::new();
+    let mut times_ms: Vec<f64> = Vec::new();
     for _ in 0..SEEKS {
         let goal = Time(rng.below(front.0));
         let started = Instant::now();
         session.seek(goal);
-        spans.push(started.elapsed().as_secs_f64() * 1e3);
+        times_ms.push(started.elapsed().as_secs_f64() * 1e3);
     }
-    spans.sort_by(f64::total_cmp);
-    let (middle, most) = (spans[spans.len() / 2], spans[spans.len() - 1]);
-    let words = format!("{SEEK_MS_MAX} ms at most; the median is {middle:.2} ms");
-    say(
+    times_ms.sort_by(f64::total_cmp);
+    let (median, max) = (times_ms[times_ms.len() / 2], times_ms[times_ms.len() - 1]);
+    let target = format!("{SEEK_MS_MAX} ms at most; the median is {median:.2} ms");
+    report_target(
         "  the slowest of 200 steps to any moment",
-        &format!("{most:.2} ms"),
-        &words,
-        most <= SEEK_MS_MAX,
+        &format!("{max:.2} ms"),
+        &target,
+        max <= SEEK_MS_MAX,
     )
 }
 

@@ -2,10 +2,10 @@
 
 use shardlab::LABS;
 use shardlab::session::Session;
-use shardlab::session::measure::computed;
+use shardlab::session::benchmark::run_events;
 
 use crate::measure::rate;
-use crate::seek::steps;
+use crate::seek::measure_seeks;
 
 /// Traffic is sized so that one minute fits the event limit.
 const STORE: &str = "\
@@ -19,21 +19,21 @@ end 60s
 ";
 
 pub(crate) fn shards() -> bool {
-    let mut session = computed(LABS, STORE, u32::MAX);
-    assert_eq!(session.front(), session.end(), "the run is not cut");
+    let mut session = run_events(LABS, STORE, u32::MAX);
+    assert_eq!(session.frontier_time(), session.end(), "the run is not cut");
     let events = session.event_count();
     println!(
         "shards: a minute of 100 groups and 1,000 shards on three machines, 50 clients, {events} events"
     );
-    let is_quick = steps(&mut session);
+    let is_quick = measure_seeks(&mut session);
     drop(session);
-    let kept = rate(|| u64::from(computed(LABS, STORE, u32::MAX).event_count()));
-    let through = rate(|| {
+    let with_checkpoints = rate(|| u64::from(run_events(LABS, STORE, u32::MAX).event_count()));
+    let without_checkpoints = rate(|| {
         let mut session = Session::open(LABS, STORE);
-        session.run_through();
+        session.run_to_end();
         u64::from(session.event_count())
     });
-    println!("  with checkpoints (page)     {:.2} M events/s", kept / 1e6);
-    println!("  without checkpoints (CLI)   {:.2} M events/s", through / 1e6);
+    println!("  with checkpoints (page)     {:.2} M events/s", with_checkpoints / 1e6);
+    println!("  without checkpoints (CLI)   {:.2} M events/s", without_checkpoints / 1e6);
     is_quick
 }

@@ -6,11 +6,11 @@
 
 use rusqlite::Connection;
 use rustix::time::{ClockId, clock_gettime};
-use shardlab::sql::measure::{Orders, QUERIES};
+use shardlab::sql::benchmark::{OrdersBenchmark, QUERIES};
 use shardlab::sql::{Cluster, Dialect, Value, csv};
 
 use crate::duckdb::DuckDb;
-use crate::measure::say;
+use crate::measure::report_target;
 
 const USERS: i64 = 100_000;
 const LOOKUPS: i64 = 10_000;
@@ -22,7 +22,7 @@ const TABLES: &str = "
         created_at integer);";
 
 /// Returns thread CPU milliseconds and the result of `work`.
-pub(crate) fn took<T>(work: impl FnOnce() -> T) -> (f64, T) {
+pub(crate) fn time_ms<T>(work: impl FnOnce() -> T) -> (f64, T) {
     let now = || {
         let spent = clock_gettime(ClockId::ThreadCPUTime);
         spent.tv_sec as f64 * 1e3 + spent.tv_nsec as f64 / 1e6
@@ -45,8 +45,8 @@ fn ratio(one: &[f64], other: &[f64]) -> f64 {
 }
 
 /// The rows of an answer as texts, in order.
-fn theirs(lite: &Connection, query: &str) -> Vec<String> {
-    let mut statement = lite.prepare_cached(query).expect("a query");
+fn query_sqlite(sqlite: &Connection, query: &str) -> Vec<String> {
+    let mut statement = sqlite.prepare_cached(query).expect("a query");
     let width = statement.column_count();
     let mut rows = statement.query([]).expect("rows");
     let mut all = Vec::new();
@@ -61,88 +61,93 @@ fn theirs(lite: &Connection, query: &str) -> Vec<String> {
     all
 }
 
-fn ours(cluster: &mut Cluster, query: &str) -> Vec<String> {
+fn query_shardlab(cluster: &mut Cluster, query: &str) -> Vec<String> {
     let reply = cluster.run(query).expect("an answer").remove(0);
     let value = |value: &Value| match value {
-        Value::Numeric(number) => format!("{:.3}", number.real()),
-        value => value.shown(Dialect::Postgres),
+        Value::Numeric(number) => format!("{:.3}", number.to_f64()),
+        value => value.to_text(Dialect::Postgres),
     };
     reply.rows.iter().map(|row| row.iter().map(value).collect::<Vec<_>>().join(" ")).collect()
 }
 
 /// Gives both peers our rows.
-fn fill(from: &mut Cluster, lite: &Connection, duck: &mut Option<DuckDb>) {
-    lite.execute_batch(&format!("{TABLES} begin")).expect("tables");
-    duck.iter_mut().for_each(|duck| _ = duck.ask(TABLES));
+fn fill(from: &mut Cluster, sqlite: &Connection, duck: &mut Option<DuckDb>) {
+    sqlite.execute_batch(&format!("{TABLES} begin")).expect("tables");
+    duck.iter_mut().for_each(|duck| _ = duck.query(TABLES));
     for table in ["users", "orders"] {
         let rows = from.run(&format!("select * from {table}")).expect("rows").remove(0).rows;
         let marks = vec!["?"; rows[0].len()].join(", ");
         let mut insert =
-            lite.prepare(&format!("insert into {table} values ({marks})")).expect("a statement");
+            sqlite.prepare(&format!("insert into {table} values ({marks})")).expect("a statement");
         for row in &rows {
             let values = row.iter().map(|value| match value {
                 Value::Integer(number) => rusqlite::types::Value::Integer(*number),
-                value => value.shown(Dialect::Postgres).into(),
+                value => value.to_text(Dialect::Postgres).into(),
             });
             insert.execute(rusqlite::params_from_iter(values)).expect("a row");
         }
         if let Some(duck) = duck {
             duck.load(
                 table,
-                &rows.iter().map(|row| csv::record(row, Dialect::Postgres)).collect::<String>(),
+                &rows
+                    .iter()
+                    .map(|row| csv::format_record(row, Dialect::Postgres))
+                    .collect::<String>(),
             );
         }
     }
-    lite.execute_batch("commit; create index orders_user on orders (user_id)").expect("an index");
+    sqlite.execute_batch("commit; create index orders_user on orders (user_id)").expect("an index");
 }
 
 /// The geometric mean of the four queries' least times on one shard, for the same in a browser.
 pub(crate) fn time() -> f64 {
-    let (mut orders, mut least) = (Orders::new(1), [f64::MAX; 4]);
+    let (mut orders, mut min) = (OrdersBenchmark::new(1), [f64::MAX; 4]);
     for at in 0..60 {
-        least[at % 4] = least[at % 4].min(took(|| assert!(orders.ask(at % 4))).0);
+        min[at % 4] = min[at % 4].min(time_ms(|| assert!(orders.run_query(at % 4))).0);
     }
-    least.iter().product::<f64>().powf(0.25)
+    min.iter().product::<f64>().powf(0.25)
 }
 
 pub(crate) fn sql() -> bool {
-    let (Orders(mut single), Orders(mut spread)) = (Orders::new(1), Orders::new(8));
-    let (lite, mut duck) = (Connection::open_in_memory().expect("SQLite"), DuckDb::new());
-    fill(&mut single, &lite, &mut duck);
+    let (OrdersBenchmark(mut single), OrdersBenchmark(mut sharded)) =
+        (OrdersBenchmark::new(1), OrdersBenchmark::new(8));
+    let (sqlite, mut duck) = (Connection::open_in_memory().expect("SQLite"), DuckDb::new());
+    fill(&mut single, &sqlite, &mut duck);
     println!("SQL beside SQLite {}, processor time of one thread", rusqlite::version());
-    let mut held = true;
-    let mut hold = |what: &str, ours: &[f64], peer: &[f64], most: f64| {
-        let (ratio, wanted) =
-            (ratio(ours, peer), format!("{most:.2}x at most; {:.1} ms", median(peer)));
-        held &= say(&format!("  {what}"), &format!("{ratio:.2}x"), &wanted, ratio <= most);
+    let mut passed = true;
+    let mut compare = |label: &str, ours: &[f64], peer: &[f64], max: f64| {
+        let (ratio, expected) =
+            (ratio(ours, peer), format!("{max:.2}x at most; {:.1} ms", median(peer)));
+        passed &=
+            report_target(&format!("  {label}"), &format!("{ratio:.2}x"), &expected, ratio <= max);
     };
-    for (what, query) in QUERIES {
+    for (label, query) in QUERIES {
         let [mut lites, mut ones, mut eights, mut ducks] = [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
-            let (time, mut wanted) = took(|| theirs(&lite, query));
+            let (time, mut expected) = time_ms(|| query_sqlite(&sqlite, query));
             lites.push(time);
-            wanted.sort_unstable();
-            for (cluster, times) in [(&mut single, &mut ones), (&mut spread, &mut eights)] {
-                let (time, mut rows) = took(|| ours(cluster, query));
+            expected.sort_unstable();
+            for (cluster, times) in [(&mut single, &mut ones), (&mut sharded, &mut eights)] {
+                let (time, mut rows) = time_ms(|| query_shardlab(cluster, query));
                 times.push(time);
                 rows.sort_unstable();
-                assert!(rows == wanted, "{query}: the answers differ");
+                assert!(rows == expected, "{query}: the answers differ");
             }
-            ducks.extend(duck.as_mut().map(|duck| duck.ask(query).0));
+            ducks.extend(duck.as_mut().map(|duck| duck.query(query).0));
         }
-        println!("{what}: {:.1} ms", median(&ones));
-        hold("one shard beside SQLite", &ones, &lites, 0.10);
+        println!("{label}: {:.1} ms", median(&ones));
+        compare("one shard beside SQLite", &ones, &lites, 0.10);
         if duck.is_some() {
-            hold("one shard beside DuckDB", &ones, &ducks, 1.0);
+            compare("one shard beside DuckDB", &ones, &ducks, 1.0);
         }
-        hold("eight shards beside one", &eights, &ones, 1.2);
+        compare("eight shards beside one", &eights, &ones, 1.2);
     }
-    for (what, column, most) in [("by key", "id", 1.5), ("by an index", "user_id", 1.0)] {
+    for (label, column, max) in [("by key", "id", 1.5), ("by an index", "user_id", 1.0)] {
         let numbers = || (0..LOOKUPS).map(|at| 1 + at * 7_919 % USERS);
         let text = format!("select * from orders where {column} = $1");
         let texts: Vec<String> = numbers().map(|it| text.replace("$1", &it.to_string())).collect();
         let (mut bound, prepared) =
-            (lite.prepare(&text).expect("a query"), single.prepare(&text).expect("a query"));
+            (sqlite.prepare(&text).expect("a query"), single.prepare(&text).expect("a query"));
         let read = |mut rows: rusqlite::Rows<'_>| {
             let mut count = 0;
             while let Some(row) = rows.next().expect("a row") {
@@ -153,27 +158,31 @@ pub(crate) fn sql() -> bool {
         let mut times = [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
             let all: [(f64, usize); 4] = [
-                took(|| numbers().map(|it| read(bound.query([it]).expect("rows"))).sum()),
-                took(|| {
+                time_ms(|| numbers().map(|it| read(bound.query([it]).expect("rows"))).sum()),
+                time_ms(|| {
                     numbers().map(|it| single.execute(&prepared, it).expect("rows").len()).sum()
                 }),
-                took(|| {
+                time_ms(|| {
                     texts
                         .iter()
-                        .map(|it| read(lite.prepare(it).expect("a query").query([]).expect("rows")))
+                        .map(|it| {
+                            read(sqlite.prepare(it).expect("a query").query([]).expect("rows"))
+                        })
                         .sum()
                 }),
-                took(|| texts.iter().map(|it| single.run(it).expect("rows")[0].rows.len()).sum()),
+                time_ms(|| {
+                    texts.iter().map(|it| single.run(it).expect("rows")[0].rows.len()).sum()
+                }),
             ];
-            assert!(all.iter().all(|it| it.1 == all[0].1), "{what}: {all:?}");
+            assert!(all.iter().all(|it| it.1 == all[0].1), "{label}: {all:?}");
             times.iter_mut().zip(all).for_each(|(all, (it, _))| all.push(it));
         }
         let as_texts = ratio(&times[3], &times[2]);
         println!(
-            "{LOOKUPS} lookups {what}: {:.1} ms; as texts {as_texts:.2}x of SQLite's",
+            "{LOOKUPS} lookups {label}: {:.1} ms; as texts {as_texts:.2}x of SQLite's",
             median(&times[1])
         );
-        hold("prepared, beside SQLite", &times[1], &times[0], most);
+        compare("prepared, beside SQLite", &times[1], &times[0], max);
     }
-    held
+    passed
 }

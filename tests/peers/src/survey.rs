@@ -6,7 +6,7 @@ use shardlab::LABS;
 use shardlab::labs::placement;
 use shardlab::session::Session;
 
-use crate::measure::say;
+use crate::measure::report_target;
 
 /// Events' worth of work of one step, as the page's worker takes it.
 const STEP: u32 = 12_500;
@@ -16,36 +16,37 @@ const ROUNDS: usize = 3;
 /// Strategies as the page compares them, in the order of its table.
 fn text() -> String {
     let mut text = String::new();
-    for word in shardlab::labs::placement::screen::STRATEGIES {
-        let name = word.split(',').next().unwrap_or(word);
-        text += &format!("place {name}: {word}, 10 nodes\n");
+    for strategy in shardlab::labs::placement::views::STRATEGIES {
+        let name = strategy.split(',').next().unwrap_or(strategy);
+        text += &format!("place {name}: {strategy}, 10 nodes\n");
     }
     text + "load 1000000 keys \"{tenant}:{n}\"\n"
 }
 
 /// Returns the time for key generation and for each strategy.
 fn round(text: &str) -> (Duration, Vec<(String, Duration)>) {
-    let began = Instant::now();
-    let mut session = Session::open_in_steps(LABS, text);
-    let mut keys = began.elapsed();
-    let mut times = vec![Duration::ZERO; session.of::<placement::Process>().len()];
+    let started = Instant::now();
+    let mut session = Session::open_incremental(LABS, text);
+    let mut keys = started.elapsed();
+    let mut times = vec![Duration::ZERO; session.clusters_of::<placement::Process>().len()];
     let mut placed = 0;
-    while session.is_underway() {
-        let began = Instant::now();
+    while session.has_pending_work() {
+        let started = Instant::now();
         session.compute(STEP);
-        let progress = session.preparing();
-        let now = progress.map_or(times.len(), |progress| progress.surveys);
+        let progress = session.startup_progress();
+        let now = progress.map_or(times.len(), |progress| progress.clusters_done);
         let placing = now > placed || progress.is_some_and(|progress| progress.placing);
         let time = if placing { &mut times[placed] } else { &mut keys };
-        *time += began.elapsed();
+        *time += started.elapsed();
         placed = now;
     }
-    let rows =
-        session.of::<placement::Process>().into_iter().zip(times).filter_map(|(at, time)| {
-            let began = Instant::now();
-            let row = placement::screen::row(session.site(at))?;
-            Some((row.strategy.to_owned(), time + began.elapsed()))
-        });
+    let rows = session.clusters_of::<placement::Process>().into_iter().zip(times).filter_map(
+        |(at, time)| {
+            let started = Instant::now();
+            let row = placement::views::comparison_row(session.site(at))?;
+            Some((row.strategy.to_owned(), time + started.elapsed()))
+        },
+    );
     (keys, rows.collect())
 }
 
@@ -68,6 +69,6 @@ pub(crate) fn survey() -> bool {
         println!("  {strategy:<42} {:>13.1} ms", time.as_secs_f64() * 1e3);
     }
     let all = sum(&best);
-    let figure = format!("{:.0} ms", all.as_secs_f64() * 1e3);
-    say("  all of it, natively", &figure, "2 s at most", all <= Duration::from_secs(2))
+    let measured = format!("{:.0} ms", all.as_secs_f64() * 1e3);
+    report_target("  all of it, natively", &measured, "2 s at most", all <= Duration::from_secs(2))
 }

@@ -6,8 +6,8 @@ use shardlab::sql::{Cluster, Settings};
 use tpchgen::{csv, generators};
 
 use crate::duckdb::DuckDb;
-use crate::measure::say;
-use crate::sql::{median, took};
+use crate::measure::report_target;
+use crate::sql::{median, time_ms};
 
 const SCHEMA: &str = include_str!("../../../cli/src/sql/tpch/schema.sql");
 const QUERIES: &str = include_str!("../../../cli/src/sql/tpch/queries.sql");
@@ -17,7 +17,7 @@ pub(crate) fn tpch() -> bool {
     let Some(mut duck) = DuckDb::new() else { return true };
     let mut cluster = Cluster::new(Settings { shards: 1, ..Settings::default() });
     cluster.run(SCHEMA).expect("tables");
-    duck.ask(&SCHEMA.replace(" shard by reference", ""));
+    duck.query(&SCHEMA.replace(" shard by reference", ""));
     let mut load = |table: &str, rows: &mut dyn Iterator<Item = Box<dyn Display + '_>>| {
         let rows: Vec<String> = rows.map(|row| format!("{row}\n")).collect();
         duck.load(table, &rows.concat());
@@ -42,8 +42,8 @@ pub(crate) fn tpch() -> bool {
     for query in QUERIES.split_terminator(";\n") {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..=ROUNDS {
-            let (time, rows) = took(|| cluster.run(query).expect("an answer")[0].rows.len());
-            let (other, wanted) = duck.ask(query);
+            let (time, rows) = time_ms(|| cluster.run(query).expect("an answer")[0].rows.len());
+            let (other, wanted) = duck.query(query);
             assert_eq!(rows, wanted, "{query}");
             ours.push(time);
             theirs.push(other);
@@ -57,5 +57,10 @@ pub(crate) fn tpch() -> bool {
         );
     }
     let mean = (logs.iter().sum::<f64>() / logs.len() as f64).exp();
-    say("TPC-H beside DuckDB, geometric mean", &format!("{mean:.2}x"), "1.5x at most", mean <= 1.5)
+    report_target(
+        "TPC-H beside DuckDB, geometric mean",
+        &format!("{mean:.2}x"),
+        "1.5x at most",
+        mean <= 1.5,
+    )
 }

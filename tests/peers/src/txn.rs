@@ -9,12 +9,17 @@ use std::collections::BTreeMap;
 use std::hint::black_box;
 
 use shardlab::base::Rng;
-use shardlab::check::isolation::{Fate, Look, Transaction, Transactions, Version, judge_exact};
-use shardlab::check::{ABSENT, OPEN, Symbol, Symbols};
-use shardlab::isolation::{Answer, Change, Engine, Filter, Level, Statement, Step, TransactionId};
+use shardlab::check::isolation::{
+    StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
+};
+use shardlab::check::{ABSENT, OPEN, Symbol, SymbolTable};
+use shardlab::isolation::{
+    Assignment, Engine, Filter, IsolationLevel, Statement, StatementOutput, StatementStatus,
+    TransactionId,
+};
 
-use crate::check::now;
-use crate::measure::say;
+use crate::check::thread_cpu_seconds;
+use crate::measure::report_target;
 
 const ROUNDS: usize = 9;
 /// A difference of a tenth between runs of 10 ms needs many more to stand out from the noise.
@@ -23,18 +28,18 @@ const CLOSE_ROUNDS: usize = 201;
 const ROWS: i64 = 100_000;
 const STATEMENTS: u64 = 10;
 const TRANSACTIONS: u64 = 10_000;
-const SMALL: i64 = 100;
-const BENCH: u64 = 20_000;
-const AT_ONCE: usize = 8;
+const SIBENCH_ROWS: i64 = 100;
+const INTERLEAVED_TXNS: u64 = 20_000;
+const CONCURRENCY: usize = 8;
 /// Accounts of the bank, all of which run on one machine.
 const ACCOUNTS: i64 = 1_000;
-const JUDGED: u32 = 100_000;
-const TOUCHES: u32 = 4;
+const CHECKED_TXNS: u32 = 100_000;
+const ACCESSES_PER_TXN: u32 = 4;
 
 pub(crate) fn txn() -> bool {
     println!("txn: {ROWS} rows in memory; {STATEMENTS} statements in each transaction");
-    let mut held = true;
-    for (what, most, engine, map) in [
+    let mut passed = true;
+    for (label, max, engine, map) in [
         ("reads of a row beside a BTreeMap", 2.5, reads as fn() -> f64, map_reads as fn() -> f64),
         ("writes of a row beside a BTreeMap", 2.5, writes, map_writes),
         ("scans of 100 rows beside a BTreeMap", 2.0, scans, map_scans),
@@ -42,30 +47,32 @@ pub(crate) fn txn() -> bool {
         (
             "SIBENCH, serializable beside repeatable read",
             1.1,
-            || sibench(Level::Serializable),
-            || sibench(Level::RepeatableRead),
+            || sibench(IsolationLevel::Serializable),
+            || sibench(IsolationLevel::RepeatableRead),
         ),
         (
             "bank, serializable beside repeatable read",
             1.1,
-            || bank(Level::Serializable),
-            || bank(Level::RepeatableRead),
+            || bank(IsolationLevel::Serializable),
+            || bank(IsolationLevel::RepeatableRead),
         ),
     ] {
-        let rounds = if most < 1.5 { CLOSE_ROUNDS } else { ROUNDS };
+        let rounds = if max < 1.5 { CLOSE_ROUNDS } else { ROUNDS };
         let ratio = median((0..rounds).map(|_| engine() / map()).collect());
-        held &= say(what, &format!("{ratio:.3}"), &format!("at most {most}"), ratio <= most);
+        passed &=
+            report_target(label, &format!("{ratio:.3}"), &format!("at most {max}"), ratio <= max);
     }
-    let (few, many) = (judged(JUDGED / 10), judged(JUDGED));
-    let what = format!("judge of {JUDGED} transactions of {TOUCHES} accesses");
-    held &= say(&what, &format!("{many:.2} s"), "at most 2 s", many <= 2.0);
+    let (few, many) = (time_checker(CHECKED_TXNS / 10), time_checker(CHECKED_TXNS));
+    let label = format!("judge of {CHECKED_TXNS} transactions of {ACCESSES_PER_TXN} accesses");
+    passed &= report_target(&label, &format!("{many:.2} s"), "at most 2 s", many <= 2.0);
     let growth = many / few;
-    held & say(
-        "growth",
-        &format!("{growth:.1}"),
-        "at most 15 times a tenth of them",
-        growth <= 15.0,
-    )
+    passed
+        & report_target(
+            "growth",
+            &format!("{growth:.1}"),
+            "at most 15 times a tenth of them",
+            growth <= 15.0,
+        )
 }
 
 fn median(mut ratios: Vec<f64>) -> f64 {
@@ -75,9 +82,9 @@ fn median(mut ratios: Vec<f64>) -> f64 {
 
 /// CPU seconds of `work`, excluding setup and drop.
 fn timed<T>(mut on: T, work: impl FnOnce(&mut T)) -> f64 {
-    let started = now();
+    let started = thread_cpu_seconds();
     work(&mut on);
-    let took = now() - started;
+    let took = thread_cpu_seconds() - started;
     drop(black_box(on));
     took
 }
@@ -94,39 +101,43 @@ fn map() -> BTreeMap<i64, i64> {
 fn run(engine: &mut Engine, transactions: u64, mut next: impl FnMut(&mut Rng) -> Statement) {
     let mut rng = Rng::derive(15, 60);
     for number in 0..transactions {
-        let id = engine.begin(Level::RepeatableRead);
+        let id = engine.begin(IsolationLevel::RepeatableRead);
         for _ in 0..STATEMENTS {
             let step = engine.execute(id, next(&mut rng));
-            assert!(matches!(step, Step::Done(_)), "{step:?}");
+            assert!(matches!(step, StatementStatus::Done(_)), "{step:?}");
             black_box(step);
         }
         engine.commit(id);
         if number % 1_000 == 999 {
-            engine.collect();
+            engine.collect_garbage();
         }
     }
 }
 
-fn any(rng: &mut Rng) -> i64 {
+fn random_key(rng: &mut Rng) -> i64 {
     rng.below(ROWS as u64) as i64
 }
 
 fn reads() -> f64 {
-    timed(table(), |engine| run(engine, TRANSACTIONS, |rng| Statement::Read(Filter::Key(any(rng)))))
+    timed(table(), |engine| {
+        run(engine, TRANSACTIONS, |rng| Statement::Read(Filter::Key(random_key(rng))))
+    })
 }
 
 fn map_reads() -> f64 {
     let mut rng = Rng::derive(15, 60);
     timed(map(), |map| {
         for _ in 0..TRANSACTIONS * STATEMENTS {
-            black_box(map.get(&any(&mut rng)));
+            black_box(map.get(&random_key(&mut rng)));
         }
     })
 }
 
 fn writes() -> f64 {
     timed(table(), |engine| {
-        run(engine, TRANSACTIONS, |rng| Statement::Update(Filter::Key(any(rng)), Change::By(1)));
+        run(engine, TRANSACTIONS, |rng| {
+            Statement::Update(Filter::Key(random_key(rng)), Assignment::By(1))
+        });
     })
 }
 
@@ -134,7 +145,7 @@ fn map_writes() -> f64 {
     let mut rng = Rng::derive(15, 60);
     timed(map(), |map| {
         for _ in 0..TRANSACTIONS * STATEMENTS {
-            let key = any(&mut rng);
+            let key = random_key(&mut rng);
             let value = map.get(&key).copied().unwrap_or_default();
             map.insert(key, value + 1);
         }
@@ -144,7 +155,7 @@ fn map_writes() -> f64 {
 /// A hundred rows from any key on.
 fn ranges() -> f64 {
     timed(table(), |engine| {
-        run(engine, TRANSACTIONS / 10, |rng| Statement::Read(Filter::Range(any(rng), 100)));
+        run(engine, TRANSACTIONS / 10, |rng| Statement::Read(Filter::Range(random_key(rng), 100)));
     })
 }
 
@@ -152,7 +163,7 @@ fn map_ranges() -> f64 {
     let mut rng = Rng::derive(15, 60);
     timed(map(), |map| {
         for _ in 0..TRANSACTIONS / 10 * STATEMENTS {
-            let (first, mut rows) = (any(&mut rng), Vec::with_capacity(100));
+            let (first, mut rows) = (random_key(&mut rng), Vec::with_capacity(100));
             rows.extend(map.range(first..first + 100).map(|(key, value)| (*key, *value)));
             black_box(rows);
         }
@@ -176,101 +187,119 @@ fn map_scans() -> f64 {
 }
 
 /// Half of all transactions look for a value, half change a row.
-fn sibench(level: Level) -> f64 {
-    at_once(level, SMALL, |rng, statements| {
-        let key = rng.below(SMALL as u64) as i64;
-        statements.push(match rng.chance(500_000) {
+fn sibench(level: IsolationLevel) -> f64 {
+    run_interleaved(level, SIBENCH_ROWS, |rng, statements| {
+        let key = rng.below(SIBENCH_ROWS as u64) as i64;
+        statements.push(match rng.bernoulli(500_000) {
             true => Statement::Read(Filter::Value(key)),
-            false => Statement::Update(Filter::Key(key), Change::By(1)),
+            false => Statement::Update(Filter::Key(key), Assignment::By(1)),
         });
     })
 }
 
 /// Each transaction reads two accounts and moves money from one to the other.
-fn bank(level: Level) -> f64 {
-    at_once(level, ACCOUNTS, |rng, statements| {
+fn bank(level: IsolationLevel) -> f64 {
+    run_interleaved(level, ACCOUNTS, |rng, statements| {
         let [from, to] = [0; 2].map(|_| rng.below(ACCOUNTS as u64) as i64);
         statements.extend([
             Statement::Read(Filter::Key(from)),
             Statement::Read(Filter::Key(to)),
-            Statement::Update(Filter::Key(from), Change::By(-1)),
-            Statement::Update(Filter::Key(to), Change::By(1)),
+            Statement::Update(Filter::Key(from), Assignment::By(-1)),
+            Statement::Update(Filter::Key(to), Assignment::By(1)),
         ]);
     })
 }
 
-fn at_once(level: Level, rows: i64, mut next: impl FnMut(&mut Rng, &mut Vec<Statement>)) -> f64 {
+fn run_interleaved(
+    level: IsolationLevel,
+    rows: i64,
+    mut next: impl FnMut(&mut Rng, &mut Vec<Statement>),
+) -> f64 {
     timed(Engine::new((0..rows).map(|key| (key, key))), |engine| {
         let mut rng = Rng::derive(15, 61);
         let mut open: Vec<(TransactionId, Vec<Statement>, bool)> = Vec::new();
-        open.resize_with(AT_ONCE, || (engine.begin(level), Vec::new(), false));
-        let (mut begun, mut refused) = (0, 0_u32);
-        while begun < BENCH {
-            for at in 0..AT_ONCE {
+        open.resize_with(CONCURRENCY, || (engine.begin(level), Vec::new(), false));
+        let (mut begun, mut aborted) = (0, 0_u32);
+        while begun < INTERLEAVED_TXNS {
+            for at in 0..CONCURRENCY {
                 let (id, statements, waits) = &mut open[at];
                 if *waits {
                     continue;
                 }
                 if let Some(statement) = statements.pop() {
                     let step = engine.execute(*id, statement);
-                    *waits = matches!(step, Step::Waits(_));
-                    if matches!(step, Step::Failed(_)) {
+                    *waits = matches!(step, StatementStatus::Blocked(_));
+                    if matches!(step, StatementStatus::Failed(_)) {
                         statements.clear();
                     }
                     continue;
                 }
-                refused += u32::from(engine.commit(*id) != Step::Done(Answer::Ended(true)));
+                aborted += u32::from(
+                    engine.commit(*id) != StatementStatus::Done(StatementOutput::Ended(true)),
+                );
                 *id = engine.begin(level);
                 next(&mut rng, statements);
                 statements.reverse();
                 begun += 1;
-                while let Some((id, step)) = engine.go_on() {
+                while let Some((id, step)) = engine.resume_next() {
                     let one = open.iter_mut().find(|(of, ..)| *of == id);
                     let (_, statements, waits) = one.expect("it is open");
-                    *waits = matches!(step, Step::Waits(_));
-                    if matches!(step, Step::Failed(_)) {
+                    *waits = matches!(step, StatementStatus::Blocked(_));
+                    if matches!(step, StatementStatus::Failed(_)) {
                         statements.clear();
                     }
                 }
                 if begun % 100 == 99 {
-                    engine.collect();
+                    engine.collect_garbage();
                 }
             }
         }
-        black_box(refused);
+        black_box(aborted);
     })
 }
 
 /// Best of three rounds, in seconds.
-fn judged(count: u32) -> f64 {
-    let (mut words, mut rng) = (Symbols::default(), Rng::derive(5, 6));
+fn time_checker(count: u32) -> f64 {
+    let (mut symbols, mut rng) = (SymbolTable::default(), Rng::derive(5, 6));
     let (mut versions, mut looks, mut newest) = (Vec::new(), Vec::new(), BTreeMap::new());
-    let value = words.take("1");
+    let value = symbols.intern("1");
     let fits = |_: Symbol, _: Symbol| true;
     let mut number = 0;
     for by in 0..count {
-        for _ in 0..TOUCHES {
-            let key = words.take(&format!("k{}", rng.below(1_000)));
-            if rng.chance(500_000) {
+        for _ in 0..ACCESSES_PER_TXN {
+            let key = symbols.intern(&format!("k{}", rng.below(1_000)));
+            if rng.bernoulli(500_000) {
                 number += 1;
-                versions.push(Version { by: Some(by), key, number, value, is_kept: true });
+                versions.push(Version { writer: Some(by), key, number, value, is_retained: true });
                 newest.insert(key, number);
             } else {
                 let seen = newest.get(&key).map(|number| (key, *number)).into_iter().collect();
-                looks.push(Look { by, keys: Some(vec![key]), fits, seen });
+                looks.push(StatementRead {
+                    reader: by,
+                    keys: Some(vec![key]),
+                    predicate: fits,
+                    seen,
+                });
             }
         }
     }
     let all = (0..count).map(|call| {
-        let (client, back, fate) = (ABSENT, OPEN, Fate::Committed);
-        Transaction { client, call, back, fate, accesses: Vec::new(), place: call + 1 }
+        let (client, back, fate) = (ABSENT, OPEN, TxnOutcome::Committed);
+        Transaction {
+            client,
+            call_time: call,
+            return_time: back,
+            outcome: fate,
+            accesses: Vec::new(),
+            display_id: call + 1,
+        }
     });
-    let history = Transactions { all: all.collect(), words };
+    let history = TxnHistory { transactions: all.collect(), symbols };
     let round = |_| {
-        let started = now();
-        let found = judge_exact(&history, &versions, &looks);
+        let started = thread_cpu_seconds();
+        let found = check_exact(&history, &versions, &looks);
         assert!(found.anomalies.is_empty(), "{found:?}");
-        now() - started
+        thread_cpu_seconds() - started
     };
     (0..3).map(round).fold(f64::MAX, f64::min)
 }

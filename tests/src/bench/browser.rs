@@ -4,11 +4,11 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use shardlab::base::Rng;
-use shardlab::labs::placement::screen::STRATEGIES;
-use shardlab::session::measure::{GROUP, MILLION};
+use shardlab::labs::placement::views::STRATEGIES;
+use shardlab::session::benchmark::{RAFT_SCENARIO, RING_SCENARIO};
 
-use super::line;
-use crate::site::Site;
+use super::report_target;
+use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
 const EVENTS: u64 = 2_000_000;
@@ -16,33 +16,33 @@ const EVENTS: u64 = 2_000_000;
 const SEEK_EVENTS: u64 = 1_000_000;
 const SEEKS: u32 = 200;
 const SESSION_EVENTS: u64 = 500_000;
-const SESSION_RATE: f64 = 5e5;
+const MIN_SESSION_RATE: f64 = 5e5;
 /// The fastest round is reported.
 const ROUNDS: u64 = 5;
-const SURVEY_ROUNDS: u64 = 3;
+const PLACEMENT_ROUNDS: u64 = 3;
 
 /// Compares simulator throughput in wasm with a fresh native measurement.
 pub(super) fn kernel(dist: &Path) -> Result<bool, String> {
     let native = native("kernel-rate")?;
     let rate = rate(dist, "bench_kernel", &[5.into(), EVENTS.into()])?;
     let share = rate / native;
-    let figure = format!("{:.2} M events/s", rate / 1e6);
-    let wanted = format!("0.65 of native at least; it is {share:.2} of {:.2} M/s", native / 1e6);
-    Ok(line("  5 nodes, wasm in Chromium", &figure, &wanted, share >= 0.65))
+    let measured = format!("{:.2} M events/s", rate / 1e6);
+    let target = format!("0.65 of native at least; it is {share:.2} of {:.2} M/s", native / 1e6);
+    Ok(report_target("  5 nodes, wasm in Chromium", &measured, &target, share >= 0.65))
 }
 
 /// Measures a full Raft session in wasm and natively.
-pub(super) fn group(dist: &Path) -> Result<bool, String> {
+pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
     let native = native("session-rate")?;
-    let rate = rate(dist, "bench_session", &[GROUP.into(), SESSION_EVENTS.into()])?;
-    let (share, held) = (rate / native, rate >= SESSION_RATE);
-    let figure = format!("{:.2} M events/s", rate / 1e6);
-    let wanted = format!(
+    let rate = rate(dist, "bench_session", &[RAFT_SCENARIO.into(), SESSION_EVENTS.into()])?;
+    let (share, passed) = (rate / native, rate >= MIN_SESSION_RATE);
+    let measured = format!("{:.2} M events/s", rate / 1e6);
+    let target = format!(
         "{:.1} M/s at least; it is {share:.2} of {:.2} M/s natively",
-        SESSION_RATE / 1e6,
+        MIN_SESSION_RATE / 1e6,
         native / 1e6
     );
-    Ok(line("  a session of five, wasm in Chromium", &figure, &wanted, held))
+    Ok(report_target("  a session of five, wasm in Chromium", &measured, &target, passed))
 }
 
 /// Compares four SQL queries in wasm with a fresh native measurement.
@@ -53,11 +53,11 @@ pub(super) fn sql(dist: &Path) -> Result<bool, String> {
     let times: Vec<f64> =
         times.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
     let ratio = times.iter().product::<f64>().powf(0.25) / native;
-    let wanted = format!("1.6x at most; the geometric mean of {times:.1?} ms against {native:.1}");
-    Ok(line(
+    let target = format!("1.6x at most; the geometric mean of {times:.1?} ms against {native:.1}");
+    Ok(report_target(
         "four queries, wasm in Chromium beside native",
         &format!("{ratio:.2}x"),
-        &wanted,
+        &target,
         ratio <= 1.6,
     ))
 }
@@ -83,29 +83,37 @@ pub(super) fn seek(dist: &Path) -> Result<bool, String> {
     let mut rng = Rng::derive(7, 7);
     let moments: Vec<f64> = (0..SEEKS).map(|_| rng.below(1_000_000) as f64 / 1e6).collect();
     let script = "return [...window.wasmBindings.bench_seek(...arguments)];";
-    let result = window.run_async(script, &[MILLION.into(), SEEK_EVENTS.into(), json!(moments)])?;
+    let result =
+        window.run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(moments)])?;
     let mut numbers = result.as_array().into_iter().flatten().filter_map(Value::as_f64);
     let (Some(events), Some(bytes)) = (numbers.next(), numbers.next()) else {
         return Err("bench_seek gives no numbers".to_owned());
     };
-    let mut spans: Vec<f64> = numbers.collect();
-    spans.sort_by(f64::total_cmp);
-    let (Some(most), Some(middle)) = (spans.last(), spans.get(spans.len() / 2)) else {
+    let mut times_ms: Vec<f64> = numbers.collect();
+    times_ms.sort_by(f64::total_cmp);
+    let (Some(max), Some(median)) = (times_ms.last(), times_ms.get(times_ms.len() / 2)) else {
         return Err("bench_seek took no steps".to_owned());
     };
     println!("seek in Chromium: {events} events of the same ring");
-    let wanted = format!("100 ms at most; the median is {middle:.2} ms");
-    let what = "  the slowest of 200 steps to any moment";
-    let quick = line(what, &format!("{most:.2} ms"), &wanted, *most <= 100.0);
+    let target = format!("100 ms at most; the median is {median:.2} ms");
+    let label = "  the slowest of 200 steps to any moment";
+    let quick = report_target(label, &format!("{max:.2} ms"), &target, *max <= 100.0);
     let megabytes = bytes / 1e6;
-    let figure = format!("{megabytes:.0} MB");
-    let small =
-        line("  all wasm memory of the page", &figure, "200 MB at most", megabytes <= 200.0);
+    let measured = format!("{megabytes:.0} MB");
+    let small = report_target(
+        "  all wasm memory of the page",
+        &measured,
+        "200 MB at most",
+        megabytes <= 200.0,
+    );
     // Wasm memory cannot shrink, so a second run must reuse the first run's memory.
-    let again = window.run_async(script, &[MILLION.into(), SEEK_EVENTS.into(), json!(moments)])?;
+    let again =
+        window.run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(moments)])?;
     let more = (again[1].as_f64().unwrap_or(f64::NAN) - bytes) / 1e6;
-    let what = "  more for another such run after it";
-    Ok(quick & small & line(what, &format!("{more:.0} MB"), "20 MB at most", more <= 20.0))
+    let label = "  more for another such run after it";
+    Ok(quick
+        & small
+        & report_target(label, &format!("{more:.0} MB"), "20 MB at most", more <= 20.0))
 }
 
 /// Starts a worker and defines `run`, which sends a request and collects the timed responses.
@@ -131,7 +139,7 @@ const WORKER: &str = "
     await run({ Sweep: { scenario: '', files: [], seeds: { start: 0, end: 0 } } }, isDone);";
 
 /// Times each placement strategy from the worker's progress messages.
-const SURVEY: &str = "
+const COMPARE_PLACEMENTS: &str = "
     const [text, rounds] = arguments;
     let best = null;
     for (let job = 1; job <= rounds; job += 1) {
@@ -153,7 +161,7 @@ const SURVEY: &str = "
     return best;";
 
 /// Places a million keys by every strategy in the worker of the release page.
-pub(super) fn survey(dist: &Path) -> Result<bool, String> {
+pub(super) fn placement(dist: &Path) -> Result<bool, String> {
     let mut text = String::new();
     for strategy in STRATEGIES {
         let name = strategy.split(',').next().unwrap_or(strategy);
@@ -161,8 +169,10 @@ pub(super) fn survey(dist: &Path) -> Result<bool, String> {
     }
     text += "load 1000000 keys \"{tenant}:{n}\"\n";
     let (_site, window) = release_page(dist)?;
-    let found =
-        window.run_async(&format!("{WORKER}{SURVEY}"), &[text.into(), SURVEY_ROUNDS.into()])?;
+    let found = window.run_async(
+        &format!("{WORKER}{COMPARE_PLACEMENTS}"),
+        &[text.into(), PLACEMENT_ROUNDS.into()],
+    )?;
     let number = |value: &Value| value.as_f64().unwrap_or(f64::NAN);
     println!("survey in Chromium's worker: the same keys; and the lookup is timed");
     println!(
@@ -175,17 +185,17 @@ pub(super) fn survey(dist: &Path) -> Result<bool, String> {
         println!("  {strategy:<42} {:>13.1} ms   one more node moves {moved}", number(&row[1]));
     }
     let all = number(&found["all"]);
-    let wanted = format!("2000 ms at most; told in {} messages", number(&found["told"]));
-    Ok(line(
+    let target = format!("2000 ms at most; told in {} messages", number(&found["told"]));
+    Ok(report_target(
         "  all of it, from question to answer",
         &format!("{all:.0} ms"),
-        &wanted,
+        &target,
         all <= 2_000.0,
     ))
 }
 
 /// Generates a serial list-append history and times parsing and checking in the worker.
-const JUDGE: &str = "
+const CHECK_HISTORY: &str = "
     const lines = [], lists = new Map();
     let dice = 7, made = 0;
     const below = (most) => (dice = dice * 48271 % 2147483647) % most;
@@ -205,19 +215,19 @@ const JUDGE: &str = "
     return Invalid ?? { took: Checked.elapsed_ms, holds: Checked.story.holds, reason: Checked.story.reason };";
 
 /// Checks 100,000 transactions in the worker.
-pub(super) fn judge(dist: &Path) -> Result<bool, String> {
+pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
     let (_site, window) = release_page(dist)?;
-    let found = window.run_async(&format!("{WORKER}{JUDGE}"), &[100_000.into()])?;
+    let found = window.run_async(&format!("{WORKER}{CHECK_HISTORY}"), &[100_000.into()])?;
     let took = found["took"].as_f64().filter(|_| found["holds"] == true);
     let took = took.ok_or_else(|| format!("a serial history came to: {found:.300}"))?;
-    let what = "  100,000 read and judged in the worker";
-    Ok(line(what, &format!("{took:.0} ms"), "5000 ms at most", took <= 5_000.0))
+    let label = "  100,000 read and judged in the worker";
+    Ok(report_target(label, &format!("{took:.0} ms"), "5000 ms at most", took <= 5_000.0))
 }
 
-pub(super) fn release_page(dist: &Path) -> Result<(Site, Window), String> {
-    let site = Site::open(dist)?;
+pub(super) fn release_page(dist: &Path) -> Result<(StaticServer, Window), String> {
+    let site = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
-    window.visit(&site.address())?;
+    window.navigate(&site.address())?;
     window.wait_until("window.wasmBindings")?;
     Ok((site, window))
 }

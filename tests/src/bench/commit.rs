@@ -1,13 +1,13 @@
 //! Cost of atomic commit across Raft groups. Uses simulated time, so results are deterministic.
 
 use shardlab::LABS;
-use shardlab::labs::commit::price::SPANNER;
+use shardlab::labs::commit::cost::SPANNER_LATENCIES;
 use shardlab::session::Session;
 
-use super::line;
+use super::report_target;
 
 /// For five participants: message delays until the client knows, messages between groups, and rounds of consensus in all.
-const FORMULAS: [(&str, [f64; 3]); 4] = [
+const EXPECTED_COSTS: [(&str, [f64; 3]); 4] = [
     ("two-phase", [8.0, 20.0, 11.0]),
     ("parallel", [6.0, 15.0, 5.0]),
     ("percolator", [18.0, 20.0, 6.0]),
@@ -17,46 +17,46 @@ const FORMULAS: [(&str, [f64; 3]); 4] = [
 /// Metrics of sequential transfers that span `shards` shards. Times are in seconds.
 fn measure<const N: usize>(
     world: &str,
-    how: &str,
+    options: &str,
     shards: u32,
-    words: [&str; N],
+    names: [&str; N],
 ) -> Result<[f64; N], String> {
     let to: Vec<String> = (2..=shards).map(|account| account.to_string()).collect();
     // With two shards, accounts 1 and 3 are both on the first.
     let to = if shards == 1 { "3".to_owned() } else { to.join(" ") };
     let bank =
-        format!("transfers {} shards, 32 accounts = 100000, 3 replicas, {how}", shards.max(2));
+        format!("transfers {} shards, 32 accounts = 100000, 3 replicas, {options}", shards.max(2));
     let load = format!("every 250ms from 1s until 26s pay 60 from 1 to {to}\nend 27s");
     let mut session = Session::open(LABS, &format!("{world}\n{bank}\n{load}\n"));
-    session.run_through();
+    session.run_to_end();
     let (metrics, mut values) = (session.final_metrics(), [0.0; N]);
-    for (value, word) in values.iter_mut().zip(words) {
-        let found = metrics.iter().find(|metric| metric.name == word);
-        *value = found.ok_or(format!("{bank}: {word} was not measured"))?.value as f64 / 1e6;
+    for (value, name) in values.iter_mut().zip(names) {
+        let found = metrics.iter().find(|metric| metric.name == name);
+        *value = found.ok_or(format!("{bank}: {name} was not measured"))?.value as f64 / 1e6;
     }
     Ok(values)
 }
 
 pub(super) fn commit() -> Result<bool, String> {
-    let mut held = true;
-    for (protocol, wanted) in FORMULAS {
-        let words = ["latency", "transfer-messages", "transfer-writes"];
-        let mut found = measure("network latency 10ms\ndisk sync 0ms", protocol, 5, words)?;
+    let mut passed = true;
+    for (protocol, target) in EXPECTED_COSTS {
+        let names = ["latency", "transfer-messages", "transfer-writes"];
+        let mut found = measure("network latency 10ms\ndisk sync 0ms", protocol, 5, names)?;
         found[0] = (found[0] * 100.0).round();
-        let what = format!("{protocol}: delays, messages, rounds");
+        let label = format!("{protocol}: delays, messages, rounds");
         let shown = |all: [f64; 3]| all.map(|one| one.to_string()).join(", ");
-        held &= line(&what, &shown(found), &shown(wanted), found == wanted);
+        passed &= report_target(&label, &shown(found), &shown(target), found == target);
     }
     // The paper does not describe its network, so only the shapes can be compared.
     println!("\nparticipants      mean       p99     Spanner's mean       p99");
-    for (shards, theirs) in SPANNER {
+    for (shards, theirs) in SPANNER_LATENCIES {
         let [their_mean, their_p99] = theirs.map(|it| it as f64 / 1e3);
         let world = "network latency longtail 1ms p99 10ms";
-        let how = "two-phase, at-first, commit-wait 2500us";
-        let [mean, p99] = measure(world, how, shards, ["latency", "p99"])?.map(|it| it * 1e3);
+        let options = "two-phase, at-first, commit-wait 2500us";
+        let [mean, p99] = measure(world, options, shards, ["latency", "p99"])?.map(|it| it * 1e3);
         println!(
             "{shards:>12} {mean:>6.1} ms {p99:>6.1} ms {their_mean:>15.1} ms {their_p99:>6.1} ms"
         );
     }
-    Ok(held)
+    Ok(passed)
 }

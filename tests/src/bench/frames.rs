@@ -3,11 +3,11 @@
 use std::path::Path;
 
 use serde_json::json;
-use shardlab::session::link_of;
-use shardlab::session::measure::MILLION;
+use shardlab::session::benchmark::RING_SCENARIO;
+use shardlab::session::encode_link;
 
 use super::browser::release_page;
-use super::line;
+use super::report_target;
 use crate::webdriver::Window;
 
 const THOUSAND: &str = "\
@@ -45,46 +45,48 @@ const PAUSE: &str = "
     return performance.now() - began;";
 
 pub(super) fn frames(dist: &Path) -> Result<bool, String> {
-    let mut held = true;
+    let mut passed = true;
     for (view, role) in [("results", "show-results"), ("nodes", "show-ring")] {
-        held &= at(dist, "gallery=reads-laboratory", |window| {
+        passed &= with_page(dist, "gallery=reads-laboratory", |window| {
             window.click(&format!("[data-role='{role}']"))?;
-            smooth(window, &format!("  eight clusters, their {view}"))
+            measure_frame_rate(window, &format!("  eight clusters, their {view}"))
         })?;
     }
     // A minute of it has more than a million events.
-    held &= at(dist, &link_of(&MILLION.replace("600s", "60s")), |window| {
+    passed &= with_page(dist, &encode_link(&RING_SCENARIO.replace("600s", "60s")), |window| {
         window.click("[data-role='section-branches'] button")?;
         window.click("[data-role='fork']")?;
         window.click("[data-role='branch-compare']")?;
         window.find("[data-role='beside'] [data-role='storage']")?;
-        smooth(window, "  two runs of a million events")
+        measure_frame_rate(window, "  two runs of a million events")
     })?;
     let maps: String =
         (1..=16).map(|at| format!("place p{at}: ring, 100 nodes, 20 vnodes\n")).collect();
     let maps = format!("end 20s\n{maps}load 10000 keys \"user:{{n}}\"\nat 3s join n101\n");
-    for (what, text) in [("1000 nodes", THOUSAND), ("16 placements", &maps)] {
-        held &= at(dist, &format!("{}&view=nodes", link_of(text)), |window| crowd(window, what))?;
+    for (label, text) in [("1000 nodes", THOUSAND), ("16 placements", &maps)] {
+        passed &= with_page(dist, &format!("{}&view=nodes", encode_link(text)), |window| {
+            measure_responsiveness(window, label)
+        })?;
     }
-    Ok(held)
+    Ok(passed)
 }
 
-fn crowd(window: &Window, what: &str) -> Result<bool, String> {
+fn measure_responsiveness(window: &Window, label: &str) -> Result<bool, String> {
     window.run_async(PLAY, &[])?;
     let pause = window.run_async(PAUSE, &[])?.as_f64().unwrap_or(f64::NAN);
     // Browsers do not report tasks under 50 ms.
-    let most = window.run("return Math.max(50, ...tasks)", &[])?.as_f64().unwrap_or(f64::NAN);
+    let max = window.run("return Math.max(50, ...tasks)", &[])?.as_f64().unwrap_or(f64::NAN);
     let elements = window.run("return document.querySelectorAll('*').length", &[])?;
     let within = |of: &str, took: f64, more: &str| {
-        let wanted = format!("100 ms at most{more}");
-        line(&format!("  {what}{of}"), &format!("{took:.0} ms"), &wanted, took <= 100.0)
+        let target = format!("100 ms at most{more}");
+        report_target(&format!("  {label}{of}"), &format!("{took:.0} ms"), &target, took <= 100.0)
     };
-    let short = within(", one joins: longest task", most, &format!("; {elements} elements"));
+    let short = within(", one joins: longest task", max, &format!("; {elements} elements"));
     Ok(short & within(": pause", pause, ""))
 }
 
 /// Opens a link in a new window, paused after its first second, and measures.
-fn at(
+fn with_page(
     dist: &Path,
     link: &str,
     measure: impl Fn(&Window) -> Result<bool, String>,
@@ -97,9 +99,9 @@ fn at(
     measure(&window)
 }
 
-fn smooth(window: &Window, what: &str) -> Result<bool, String> {
+fn measure_frame_rate(window: &Window, label: &str) -> Result<bool, String> {
     let played = window.run_async(PLAY, &[])?;
     let [rate, p95, seconds] = [0, 1, 2].map(|at| played[at].as_f64().unwrap_or_default());
-    let wanted = format!("58 at least; p95 {p95:.1} ms a frame, {seconds:.1} s of the run");
-    Ok(line(what, &format!("{rate:.1} frames/s"), &wanted, rate >= 58.0 && seconds > 0.0))
+    let target = format!("58 at least; p95 {p95:.1} ms a frame, {seconds:.1} s of the run");
+    Ok(report_target(label, &format!("{rate:.1} frames/s"), &target, rate >= 58.0 && seconds > 0.0))
 }

@@ -3,7 +3,7 @@
 mod browser;
 mod commit;
 mod frames;
-mod shell;
+mod page_load;
 mod stage;
 
 use std::path::Path;
@@ -13,19 +13,19 @@ pub fn run(name: &str, dist: &Path) -> Result<bool, String> {
     match name {
         "commit" => commit::commit(),
         "kernel" => browser::kernel(dist),
-        "placement" => browser::survey(dist),
-        "raft" => browser::group(dist),
+        "placement" => browser::placement(dist),
+        "raft" => browser::raft_session(dist),
         "seek" => browser::seek(dist),
-        "txn" => browser::judge(dist),
+        "txn" => browser::isolation_checker(dist),
         "sql" => browser::sql(dist),
         "stage" => Ok(stage::stage(dist)? & frames::frames(dist)?),
-        "shell" => shell::shell(dist),
+        "shell" => page_load::page_load(dist),
         _ => Err(format!("unknown benchmark `{name}`")),
     }
 }
 
 /// Prints a measurement with its target and returns `passed`.
-fn line(what: &str, figure: &str, wanted: &str, held: bool) -> bool {
-    println!("{what:<44} {figure:>16}   {} {wanted}", if held { "holds:" } else { "MISSED:" });
-    held
+fn report_target(label: &str, measured: &str, target: &str, passed: bool) -> bool {
+    println!("{label:<44} {measured:>16}   {} {target}", if passed { "holds:" } else { "MISSED:" });
+    passed
 }

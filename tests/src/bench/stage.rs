@@ -3,14 +3,14 @@
 use std::path::Path;
 
 use serde_json::json;
-use shardlab::session::link_of;
+use shardlab::session::encode_link;
 
-use super::line;
-use crate::site::Site;
+use super::report_target;
+use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
 /// Fifty nodes with about a thousand messages in flight.
-const CROWD: &str = "\
+const BUSY_SCENARIO: &str = "\
 title    A crowded stage
 summary  Fifty nodes, a thousand messages in the air.
 seed     7
@@ -41,7 +41,7 @@ const WATCH: &str = "
 
 /// Samples six seconds: frame rate, script time (median, p99, max), node count, fewest messages
 /// painted, and playback speed.
-const COUNT: &str = "
+const FRAME_STATS: &str = "
     const painted = () => [...document.querySelectorAll('.stage canvas')]
         .reduce((sum, canvas) => sum + Number(canvas.dataset.painted ?? 0), 0)
         + document.querySelectorAll('[data-flight]').length;
@@ -57,27 +57,33 @@ const COUNT: &str = "
             document.querySelector('.speed output').textContent];";
 
 pub(super) fn stage(dist: &Path) -> Result<bool, String> {
-    let site = Site::open(dist)?;
+    let site = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
     window.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": WATCH }))?;
-    window.visit(&format!("{}#{}&at=2000000", site.address(), link_of(CROWD)))?;
+    window.navigate(&format!("{}#{}&at=2000000", site.address(), encode_link(BUSY_SCENARIO)))?;
     window.find("[data-role='play']")?;
     // Let the simulation finish first, so that only playback is measured.
     window.wait_until("!document.querySelector('.unknown') || document.querySelector('.unknown').style.display === 'none'").ok();
     window.click("[data-role='play']")?;
-    let frames = window.run_async(COUNT, &[])?;
-    let number = |place: usize| frames[place].as_f64().unwrap_or_default();
+    let frames = window.run_async(FRAME_STATS, &[])?;
+    let number = |index: usize| frames[index].as_f64().unwrap_or_default();
     let speed = frames[6].as_str().unwrap_or_default();
     println!("stage: six seconds of a crowd at {speed} speed in Chromium");
-    let (rate, middle, p99, most) = (number(0), number(1), number(2), number(3));
-    let (nodes, least) = (number(4), number(5));
-    let nodes_held = line("  nodes on the stage", &format!("{nodes}"), "50", nodes >= 50.0);
-    let words = "1000 at least in every frame, as painted";
-    let flights_held = line("  messages in the air", &format!("{least}"), words, least >= 1000.0);
-    let rate_held = line("  frames a second", &format!("{rate:.1}"), "58 at least", rate >= 58.0);
-    let words = format!("33 ms at most; median {middle:.1} ms, p99 {p99:.1} ms");
-    let most_held =
-        line("  our own code in the longest frame", &format!("{most:.1} ms"), &words, most <= 33.0);
-    Ok(nodes_held & flights_held & rate_held & most_held)
+    let (rate, median, p99, max) = (number(0), number(1), number(2), number(3));
+    let (nodes, min) = (number(4), number(5));
+    let nodes_ok = report_target("  nodes on the stage", &format!("{nodes}"), "50", nodes >= 50.0);
+    let target = "1000 at least in every frame, as painted";
+    let messages_ok =
+        report_target("  messages in the air", &format!("{min}"), target, min >= 1000.0);
+    let rate_ok =
+        report_target("  frames a second", &format!("{rate:.1}"), "58 at least", rate >= 58.0);
+    let target = format!("33 ms at most; median {median:.1} ms, p99 {p99:.1} ms");
+    let frame_time_ok = report_target(
+        "  our own code in the longest frame",
+        &format!("{max:.1} ms"),
+        &target,
+        max <= 33.0,
+    );
+    Ok(nodes_ok & messages_ok & rate_ok & frame_time_ok)
 }

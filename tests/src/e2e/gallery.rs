@@ -1,49 +1,49 @@
 //! The start page, the gallery, and agreement of wasm and native traces.
 
-use super::lab::Lab;
-use super::{Visit, ensure};
-use crate::scenario::traced::{self, Traced};
+use super::lab::LabPage;
+use super::{TestContext, ensure};
+use crate::scenario::traced::{self, TracedScenario};
 
-pub(super) fn hero_works(visit: &mut Visit<'_>) -> Result<(), String> {
-    visit.open("")?;
+pub(super) fn hero_works(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
     let nodes = "return document.querySelectorAll('.hero [data-role=storage]').length";
-    let count = |visit: &Visit<'_>| Ok::<_, String>(visit.window.run(nodes, &[])?.as_u64());
-    visit.window.find(".hero [data-role='storage']")?;
-    let before = count(visit)?;
-    visit.window.click("[data-role='hero-add']")?;
-    visit.window.wait("one node more", || Ok((count(visit)? > before).then_some(())))?;
-    visit.window.click("[data-role='hero-crash']")?;
-    visit.window.find(".hero [data-role='storage'][data-state='crashed']")?;
-    visit.window.click("[data-role='hero-open']")?;
-    let lab = Lab(visit);
+    let count = |ctx: &TestContext<'_>| Ok::<_, String>(ctx.window.run(nodes, &[])?.as_u64());
+    ctx.window.find(".hero [data-role='storage']")?;
+    let before = count(ctx)?;
+    ctx.window.click("[data-role='hero-add']")?;
+    ctx.window.wait("one node more", || Ok((count(ctx)? > before).then_some(())))?;
+    ctx.window.click("[data-role='hero-crash']")?;
+    ctx.window.find(".hero [data-role='storage'][data-state='crashed']")?;
+    ctx.window.click("[data-role='hero-open']")?;
+    let lab = LabPage(ctx);
     lab.await_open()?;
     lab.until_text_has("crash")
 }
 
-pub(super) fn card_opens(visit: &mut Visit<'_>) -> Result<(), String> {
-    visit.open("")?;
-    visit.window.find(".card")?;
-    visit.window.run("document.querySelector('.card').scrollIntoView({ block: 'center' })", &[])?;
-    visit.window.find(".card .card-measured strong")?;
+pub(super) fn card_opens(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
+    ctx.window.find(".card")?;
+    ctx.window.run("document.querySelector('.card').scrollIntoView({ block: 'center' })", &[])?;
+    ctx.window.find(".card .card-measured strong")?;
     // Nodes are positioned by inline styles, which must survive the Content-Security-Policy.
-    visit.window.wait_until(
+    ctx.window.wait_until(
         "getComputedStyle(document.querySelector('.card .node')).transform !== 'none'",
     )?;
-    visit.window.click(".card-link")?;
-    Lab(visit).await_open()?;
-    visit.window.back()?;
-    visit.window.find(".card").map(drop)
+    ctx.window.click(".card-link")?;
+    LabPage(ctx).await_open()?;
+    ctx.window.back()?;
+    ctx.window.find(".card").map(drop)
 }
 
-pub(super) fn cards_work_without_previews(visit: &mut Visit<'_>) -> Result<(), String> {
-    visit.open_bad("gone", "json", "")?;
-    visit.window.find(".previews-failed")?;
-    visit.window.click(".card-link")?;
-    Lab(visit).await_open()
+pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open_with_fault("gone", "json", "")?;
+    ctx.window.find(".previews-failed")?;
+    ctx.window.click(".card-link")?;
+    LabPage(ctx).await_open()
 }
 
-pub(super) fn themes_lead_on(visit: &mut Visit<'_>) -> Result<(), String> {
-    visit.open("")?;
+pub(super) fn navigates_by_theme(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
     let go = "const theme = [...document.querySelectorAll('[data-role=themes] button')]
             .find(it => it.textContent.startsWith(arguments[0]));
         theme.click();
@@ -51,23 +51,24 @@ pub(super) fn themes_lead_on(visit: &mut Visit<'_>) -> Result<(), String> {
         return [head.textContent, Math.abs(head.getBoundingClientRect().top) < innerHeight / 2,
             head.closest('.theme').querySelector('.card').dataset.scenario]";
     // The skip link must work before and after the cards load.
-    for there in [".skip", ".theme:last-child .card"] {
-        visit.window.find(there)?;
-        visit.window.run("document.querySelector('.skip').focus()", &[])?;
-        visit.window.key("Enter")?;
-        visit.window.wait_until("document.activeElement.id === 'gallery'")?;
+    for selector in [".skip", ".theme:last-child .card"] {
+        ctx.window.find(selector)?;
+        ctx.window.run("document.querySelector('.skip').focus()", &[])?;
+        ctx.window.key("Enter")?;
+        ctx.window.wait_until("document.activeElement.id === 'gallery'")?;
     }
-    let raft = visit.window.run(go, &["Raft".into()])?;
+    let raft = ctx.window.run(go, &["Raft".into()])?;
     ensure(
         raft == serde_json::json!(["Raft", true, "raft-election"]),
         format!("it leads to {raft}"),
     )?;
-    visit.window.run(go, &["What clients saw".into()])?;
-    visit.window.click("[data-role='own-history']")?;
-    let lab = Lab(visit);
+    ctx.window.run(go, &["What clients saw".into()])?;
+    ctx.window.click("[data-role='own-history']")?;
+    let lab = LabPage(ctx);
     lab.await_open()?;
     lab.0.window.find("[data-role='history-intake'][open]")?;
-    let others = lab.0.window.all("[data-role='history-verdict'], [data-role='history-empty']")?;
+    let others =
+        lab.0.window.find_all("[data-role='history-verdict'], [data-role='history-empty']")?;
     ensure(others.is_empty(), "another history stands before the form")?;
     lab.0.window.click("[data-role='history-intake'] summary")?;
     lab.0.window.find("[data-role='history-verdict']")?;
@@ -82,15 +83,15 @@ pub(super) fn themes_lead_on(visit: &mut Visit<'_>) -> Result<(), String> {
 }
 
 /// The trace of every scenario of the gallery has the same hash here as natively.
-pub(super) fn hashes_are_native(visit: &mut Visit<'_>) -> Result<(), String> {
-    visit.open("")?;
+pub(super) fn hashes_are_native(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
     let mut different = Vec::new();
-    for Traced { name, text, hash } in traced::gallery()? {
+    for TracedScenario { name, text, hash } in traced::gallery()? {
         let script = "return window.wasmBindings.run(arguments[0]).hash";
-        let here = visit.window.run_async(script, &[text.as_str().into()]);
-        let here = here.map_err(|error| format!("{name}: {error}"))?;
-        if here != *hash {
-            different.push(format!("{name}: {here} here, {hash} natively"));
+        let actual = ctx.window.run_async(script, &[text.as_str().into()]);
+        let actual = actual.map_err(|error| format!("{name}: {error}"))?;
+        if actual != *hash {
+            different.push(format!("{name}: {actual} here, {hash} natively"));
         }
     }
     ensure(different.is_empty(), different.join("\n"))

@@ -1,7 +1,7 @@
 //! The history view: violations, keyboard navigation and imports.
 
 use super::lab;
-use super::{Visit, ensure};
+use super::{TestContext, ensure};
 
 pub(super) const STALE: &str = "\
 title    A stale read
@@ -17,35 +17,35 @@ at 5.5s  c2: get \"x\"
 expect   not linearizable
 ";
 
-fn said(lab: &lab::Lab<'_, '_>, role: &str) -> Result<String, String> {
+fn text_of(lab: &lab::LabPage<'_, '_>, role: &str) -> Result<String, String> {
     let script = "return document.querySelector(`[data-role=${arguments[0]}]`)?.textContent ?? ''";
-    let words = lab.0.window.run(script, &[role.into()])?;
-    Ok(words.as_str().unwrap_or_default().to_owned())
+    let content = lab.0.window.run(script, &[role.into()])?;
+    Ok(content.as_str().unwrap_or_default().to_owned())
 }
 
-fn until_said(lab: &lab::Lab<'_, '_>, role: &str, words: &str) -> Result<(), String> {
-    lab.until(&format!("{role} to say {words}"), |lab| Ok(said(lab, role)?.contains(words)))
-        .map_err(|error| format!("{error}; it says {:?}", said(lab, role)))
+fn wait_for_text(lab: &lab::LabPage<'_, '_>, role: &str, content: &str) -> Result<(), String> {
+    lab.until(&format!("{role} to say {content}"), |lab| Ok(text_of(lab, role)?.contains(content)))
+        .map_err(|error| format!("{error}; it says {:?}", text_of(lab, role)))
 }
 
-pub(super) fn shows_what_was_seen(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, STALE)?;
+pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, STALE)?;
     lab.0.window.click("[data-role='show-history']")?;
-    until_said(&lab, "history-verdict", "not linearizable")?;
-    until_said(&lab, "history-reason", "after c1's write of 2 had been acknowledged")?;
-    let count = |lab: &lab::Lab<'_, '_>| {
-        Ok::<_, String>(lab.0.window.all("[data-role='operation']")?.len())
+    wait_for_text(&lab, "history-verdict", "not linearizable")?;
+    wait_for_text(&lab, "history-reason", "after c1's write of 2 had been acknowledged")?;
+    let count = |lab: &lab::LabPage<'_, '_>| {
+        Ok::<_, String>(lab.0.window.find_all("[data-role='operation']")?.len())
     };
     let few = count(&lab)?;
     ensure(few == 3, format!("{few} operations prove a stale read, not three"))?;
-    ensure(lab.0.window.all(".operation.culprit")?.len() == 1, "nothing is marked")?;
-    ensure(!lab.0.window.all(".history-fault")?.is_empty(), "the cut is not on the axis")?;
+    ensure(lab.0.window.find_all(".operation.culprit")?.len() == 1, "nothing is marked")?;
+    ensure(!lab.0.window.find_all(".history-fault")?.is_empty(), "the cut is not on the axis")?;
     lab.0.window.click("[data-role='history-all']")?;
     lab.until("all four of the key", |lab| Ok(count(lab)? == 4))?;
     lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
-    until_said(&lab, "history-detail", "What the client believes")?;
-    until_said(&lab, "history-detail", "2 in the order; the key then holds 1")?;
+    wait_for_text(&lab, "history-detail", "What the client believes")?;
+    wait_for_text(&lab, "history-detail", "2 in the order; the key then holds 1")?;
     let choose = "const field = document.querySelector('[data-role=history-key]');
         field.value = 'y'; field.dispatchEvent(new Event('change', { bubbles: true }));";
     lab.0.window.run(choose, &[])?;
@@ -60,7 +60,7 @@ const TRANSACTIONS: &str = r#"[{"process": 0, "type": "invoke", "value": [["appe
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
 {"process": 1, "type": "ok", "value": [["r", 1, [1]]]}]"#;
 
-const GIVE: &str = "const field = document.querySelector('[data-role=history-input]');
+const UPLOAD_FILE: &str = "const field = document.querySelector('[data-role=history-input]');
     const files = new DataTransfer();
     files.items.add(new File([arguments[0]], 'brought.log'));
     field.files = files.files;
@@ -87,30 +87,30 @@ fn log(operations: u32) -> String {
     text
 }
 
-pub(super) fn judges_what_is_brought(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, super::RING)?;
+pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, super::RING)?;
     lab.0.window.run("document.querySelector('[data-role=show-history]').click()", &[])?;
     lab.0.window.find("[data-role='history-intake']")?;
-    lab.0.window.run(GIVE, &[log(1_700).into()])?;
-    until_said(&lab, "history-verdict", "not linearizable")?;
-    until_said(&lab, "history-reason", "Line 3402: get 1 of client 4")?;
-    until_said(&lab, "history-took", "in a worker in")?;
-    let took = said(&lab, "history-took")?;
-    lab.0.remarks.push(format!("1701 operations from a file: {took}"));
+    lab.0.window.run(UPLOAD_FILE, &[log(1_700).into()])?;
+    wait_for_text(&lab, "history-verdict", "not linearizable")?;
+    wait_for_text(&lab, "history-reason", "Line 3402: get 1 of client 4")?;
+    wait_for_text(&lab, "history-took", "in a worker in")?;
+    let took = text_of(&lab, "history-took")?;
+    lab.0.notes.push(format!("1701 operations from a file: {took}"));
     lab.0.window.run(
-        GIVE,
+        UPLOAD_FILE,
         &["INFO  jepsen.util - 0\t:invoke\t:read\tnil\nINFO  jepsen.util - 0\t:o".into()],
     )?;
-    until_said(&lab, "history-wrong", "Line 2")?;
-    lab.0.window.run(GIVE, &["".into()])?;
-    until_said(&lab, "history-wrong", "nothing in it")?;
-    lab.0.window.run(GIVE, &[TRANSACTIONS.into()])?;
-    until_said(&lab, "history-verdict", "✓ strict-serializable")?;
-    let drawn = lab.0.window.all("[data-role='operation']")?.len();
+    wait_for_text(&lab, "history-wrong", "Line 2")?;
+    lab.0.window.run(UPLOAD_FILE, &["".into()])?;
+    wait_for_text(&lab, "history-wrong", "nothing in it")?;
+    lab.0.window.run(UPLOAD_FILE, &[TRANSACTIONS.into()])?;
+    wait_for_text(&lab, "history-verdict", "✓ strict-serializable")?;
+    let drawn = lab.0.window.find_all("[data-role='operation']")?.len();
     ensure(drawn == 2, format!("{drawn} of 2 transactions are drawn"))?;
     lab.0.window.click("[data-role='history-back']")?;
     lab.until("the run again", |lab| {
-        Ok(lab.0.window.all("[data-role='history-file']")?.is_empty())
+        Ok(lab.0.window.find_all("[data-role='history-file']")?.is_empty())
     })?;
     lab.0.window.run("document.querySelector('[data-role=history-intake]').open = true", &[])?;
     lab.0.window.run("document.querySelector('[data-role=history-pasted]').focus()", &[])?;
@@ -118,5 +118,5 @@ pub(super) fn judges_what_is_brought(visit: &mut Visit<'_>) -> Result<(), String
         .window
         .type_text("{\"process\": 0, \"type\": \"invoke\", \"f\": \"put\", \"value\": 1}")?;
     lab.0.window.run("document.querySelector('[data-role=history-judge]').click()", &[])?;
-    until_said(&lab, "history-verdict", "✓ linearizable")
+    wait_for_text(&lab, "history-verdict", "✓ linearizable")
 }

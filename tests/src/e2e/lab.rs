@@ -1,17 +1,17 @@
 //! Page object for the lab screen.
 
-use super::{Visit, ensure};
+use super::{TestContext, ensure};
 
-pub(super) struct Lab<'a, 'b>(pub(super) &'a mut Visit<'b>);
+pub(super) struct LabPage<'a, 'b>(pub(super) &'a mut TestContext<'b>);
 
-impl Lab<'_, '_> {
+impl LabPage<'_, '_> {
     pub(super) fn await_open(&self) -> Result<(), String> {
         self.0.window.find(".lab [data-role='clock']")?;
         // Panels mount in separate tasks, all queued before this one.
         self.0.window.run_async("await new Promise(go => setTimeout(go))", &[]).map(drop)
     }
 
-    pub(super) fn moment(&self) -> Result<u64, String> {
+    pub(super) fn time_micros(&self) -> Result<u64, String> {
         let script = "return document.querySelector('[data-role=clock]').dataset.at";
         let at = self.0.window.run(script, &[])?;
         at.as_str().and_then(|at| at.parse().ok()).ok_or_else(|| format!("no moment: {at}"))
@@ -24,66 +24,66 @@ impl Lab<'_, '_> {
         Ok(text.as_str().unwrap_or_default().to_owned())
     }
 
-    pub(super) fn plays(&self) -> Result<bool, String> {
+    pub(super) fn is_playing(&self) -> Result<bool, String> {
         let script = "return document.querySelector('[data-role=play]').ariaLabel === 'Pause'";
         Ok(self.0.window.run(script, &[])? == true)
     }
 
     pub(super) fn pause(&self) -> Result<(), String> {
         self.until("time to stand", |lab| {
-            if !lab.plays()? {
+            if !lab.is_playing()? {
                 return Ok(true);
             }
             lab.0.window.click("[data-role='play']")?;
-            Ok(!lab.plays()?)
+            Ok(!lab.is_playing()?)
         })
     }
 
     pub(super) fn rewind(&self) -> Result<(), String> {
         self.pause()?;
         self.0.window.click("[data-role='to-start']")?;
-        self.until("the start", |lab| Ok(lab.moment()? == 0))
+        self.until("the start", |lab| Ok(lab.time_micros()? == 0))
     }
 
-    pub(super) fn choose(&self, node: &str) -> Result<(), String> {
+    pub(super) fn select_node(&self, node: &str) -> Result<(), String> {
         self.0
             .window
             .press(&format!(".lab [data-role='storage'][data-node='{node}'] .node-disk"))?;
         self.0.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
     }
 
-    pub(super) fn doing(&self, node: &str) -> Result<String, String> {
+    pub(super) fn node_state(&self, node: &str) -> Result<String, String> {
         let script =
             "return document.querySelector(`.lab [data-node='${arguments[0]}']`)?.dataset.state";
         let state = self.0.window.run(script, &[node.into()])?;
         Ok(state.as_str().unwrap_or_default().to_owned())
     }
 
-    pub(super) fn write(&self, text: &str) -> Result<(), String> {
+    pub(super) fn set_text(&self, text: &str) -> Result<(), String> {
         let script = "const field = document.querySelector('.editor-field');
             field.focus(); field.value = arguments[0];
             field.dispatchEvent(new Event('input', { bubbles: true }));";
         self.0.window.run(script, &[text.into()]).map(drop)
     }
 
-    pub(super) fn is_told(&self, words: &str) -> Result<bool, String> {
+    pub(super) fn notice_contains(&self, expected: &str) -> Result<bool, String> {
         let script = "return document.querySelector('[data-role=notice]').textContent";
-        let said = self.0.window.run(script, &[])?;
-        Ok(said.as_str().is_some_and(|said| said.contains(words)))
+        let output = self.0.window.run(script, &[])?;
+        Ok(output.as_str().is_some_and(|output| output.contains(expected)))
     }
 
     pub(super) fn until(
         &self,
         what: &str,
-        holds: impl Fn(&Self) -> Result<bool, String>,
+        condition: impl Fn(&Self) -> Result<bool, String>,
     ) -> Result<(), String> {
-        self.0.window.wait(what, || Ok(holds(self)?.then_some(())))
+        self.0.window.wait(what, || Ok(condition(self)?.then_some(())))
     }
 
-    pub(super) fn shows(&self, selector: &str, words: &str) -> Result<(), String> {
+    pub(super) fn wait_for_text(&self, selector: &str, expected: &str) -> Result<(), String> {
         let script = "return [...document.querySelectorAll(arguments[0])].some(it => it.textContent.includes(arguments[1]))";
-        self.until(words, |lab| {
-            Ok(lab.0.window.run(script, &[selector.into(), words.into()])? == true)
+        self.until(expected, |lab| {
+            Ok(lab.0.window.run(script, &[selector.into(), expected.into()])? == true)
         })
     }
 
@@ -94,13 +94,13 @@ impl Lab<'_, '_> {
         self.0.window.key(key)
     }
 
-    pub(super) fn until_text_has(&self, words: &str) -> Result<(), String> {
-        let seen =
-            self.until(&format!("{words:?} in the text"), |lab| Ok(lab.text()?.contains(words)));
+    pub(super) fn until_text_has(&self, expected: &str) -> Result<(), String> {
+        let seen = self
+            .until(&format!("{expected:?} in the text"), |lab| Ok(lab.text()?.contains(expected)));
         seen.map_err(|error| format!("{error}; the text is {:?}", self.text()))
     }
 
-    pub(super) fn unfold(&self, name: &str) -> Result<(), String> {
+    pub(super) fn expand_section(&self, name: &str) -> Result<(), String> {
         let head = format!("[data-role='section-{name}'] .fold-head button");
         let script = "const head = document.querySelector(arguments[0]);
             if (head.getAttribute('aria-expanded') === 'false') head.click();";
@@ -109,19 +109,22 @@ impl Lab<'_, '_> {
 }
 
 /// Opens a scenario, paused at time zero.
-pub(super) fn open<'a, 'b>(visit: &'a mut Visit<'b>, text: &str) -> Result<Lab<'a, 'b>, String> {
+pub(super) fn open<'a, 'b>(
+    ctx: &'a mut TestContext<'b>,
+    text: &str,
+) -> Result<LabPage<'a, 'b>, String> {
     // Comparison scenarios would default to the results view.
-    open_as(visit, text, "&view=nodes")
+    open_with_params(ctx, text, "&view=nodes")
 }
 
-pub(super) fn open_as<'a, 'b>(
-    visit: &'a mut Visit<'b>,
+pub(super) fn open_with_params<'a, 'b>(
+    ctx: &'a mut TestContext<'b>,
     text: &str,
-    more: &str,
-) -> Result<Lab<'a, 'b>, String> {
-    let link = shardlab::session::link_of(text);
-    visit.open(&format!("#{link}&at=0{more}"))?;
-    let lab = Lab(visit);
+    params: &str,
+) -> Result<LabPage<'a, 'b>, String> {
+    let link = shardlab::session::encode_link(text);
+    ctx.open(&format!("#{link}&at=0{params}"))?;
+    let lab = LabPage(ctx);
     lab.await_open()?;
     lab.rewind()?;
     ensure(lab.text()?.trim() == text.trim(), "the lab shows another text than the link has")?;

@@ -7,15 +7,15 @@ use shardlab::LABS;
 use shardlab::base::Time;
 use shardlab::scenario::parse;
 
-use super::{Visit, ensure};
-use crate::place;
+use super::{TestContext, ensure};
+use crate::paths;
 use crate::webdriver::Engine;
 
-const LOOK: &str = include_str!("overlap.js");
+const FIND_OVERLAPS: &str = include_str!("overlap.js");
 
 /// Scenarios rotate through these widths.
 const WIDTHS: [u32; 7] = [320, 1024, 390, 1280, 768, 1440, 2560];
-const SOME: usize = 3;
+const WIDTHS_PER_SCENARIO: usize = 3;
 
 /// A sample, since each scenario takes seconds. Listed by name so that new scenarios do not shift
 /// the width rotation.
@@ -43,30 +43,35 @@ const SAMPLES: [&str; 22] = [
     "txn-crash",
     "txn-queue",
 ];
-const FEWER: [&str; 5] =
+const CROSS_BROWSER_SAMPLES: [&str; 5] =
     ["bad-weather", "logical-shards", "raft-bug-ack-unsynced", "reads-follower", "sql-wrong-key"];
 
 /// Set `ALL_WIDTHS` to check every scenario at every width.
-pub(super) fn no_text_covers_another(visit: &mut Visit<'_>) -> Result<(), String> {
+pub(super) fn no_text_covers_another(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let all = std::env::var_os("ALL_WIDTHS").is_some();
-    let some = if all { WIDTHS.len() } else { SOME };
-    let samples: &[&str] = match visit.window.engine {
+    let width_count = if all { WIDTHS.len() } else { WIDTHS_PER_SCENARIO };
+    let samples: &[&str] = match ctx.window.engine {
         Engine::Chromium => &SAMPLES,
-        Engine::Firefox | Engine::WebKit => &FEWER,
+        Engine::Firefox | Engine::WebKit => &CROSS_BROWSER_SAMPLES,
     };
-    visit.leave()?;
+    ctx.reset()?;
     let mut found = Vec::new();
-    let mut files = place::files(&place::root().join("static/scenarios"));
+    let mut files = paths::files(&paths::root().join("static/scenarios"));
     let name = |file: &Path| file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     files.retain(|file| all || samples.contains(&&*name(file)));
     ensure(all || files.len() == samples.len(), "a sample is no scenario any more")?;
     for (at, file) in files.iter().enumerate() {
         let name = name(file);
-        let end = parse(LABS, &place::read(file)?).0.end.unwrap_or(Time(10_000_000));
-        let widths: Vec<u32> = WIDTHS.into_iter().cycle().skip(at * SOME % 7).take(some).collect();
-        let wish = [json!(visit.address), json!(name), json!(end.0 / 2), json!(widths)];
-        let pairs = visit.window.run_async(LOOK, &wish)?;
-        visit.alive = true;
+        let end = parse(LABS, &paths::read(file)?).0.end.unwrap_or(Time(10_000_000));
+        let widths: Vec<u32> = WIDTHS
+            .into_iter()
+            .cycle()
+            .skip(at * WIDTHS_PER_SCENARIO % 7)
+            .take(width_count)
+            .collect();
+        let args = [json!(ctx.address), json!(name), json!(end.0 / 2), json!(widths)];
+        let pairs = ctx.window.run_async(FIND_OVERLAPS, &args)?;
+        ctx.page_started = true;
         found.extend(pairs.as_array().into_iter().flatten().map(ToString::to_string));
     }
     ensure(

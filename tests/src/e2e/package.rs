@@ -8,17 +8,17 @@ use xtask::tools::NpmPackage;
 
 use super::ensure;
 use super::report::Report;
-use crate::place;
+use crate::paths;
 use crate::scenario::traced;
-use crate::site::Site;
+use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
 /// Tests the built package in `dist` and returns whether all tests passed.
 pub fn run(dist: &Path) -> Result<bool, String> {
-    let project = place::scratch().join("node");
+    let project = paths::scratch().join("node");
     shell::recreate_dir(&project).map_err(|error| format!("{error:#}"))?;
     copy_files(dist, &project.join("node_modules/shardlab"))?;
-    copy_files(&place::root().join("web/package/tests"), &project)?;
+    copy_files(&paths::root().join("web/package/tests"), &project)?;
 
     let report = Report::default();
     match shell::which("node") {
@@ -45,7 +45,7 @@ fn runs_in_node(node: &Path, project: &Path) -> Result<(), String> {
     let scenarios = traced::gallery()?.iter();
     let scenarios =
         scenarios.map(|it| json!({ "name": it.name, "text": it.text, "hash": it.hash }));
-    place::write(
+    paths::write(
         &project.join("scenarios.json"),
         json!(scenarios.collect::<Vec<_>>()).to_string(),
     )?;
@@ -61,12 +61,12 @@ fn type_checks(tsc: &Path, project: &Path) -> Result<(), String> {
 fn bundles(vite: &Path, project: &Path) -> Result<(), String> {
     const SCENARIO: &str = "raft 3 nodes\nat 1s c1: put x 1\nend 2s\n";
     execute(vite, "build --base ./", project)?;
-    let site = Site::open(&project.join("dist"))?;
+    let site = StaticServer::open(&project.join("dist"))?;
     let window = Window::open(Engine::Chromium)?;
-    window.visit(&site.address())?;
+    window.navigate(&site.address())?;
     window.wait_until("window.hashOf")?;
     let actual = window.run_async("return await hashOf(arguments[0])", &[SCENARIO.into()])?;
-    let native = shardlab_cli::scenario::report::report("bundle", SCENARIO);
+    let native = shardlab_cli::scenario::report::run_scenario("bundle", SCENARIO);
     let native = format!("{:016x}", native.map_err(|error| error.to_string())?.hash);
     ensure(actual == native, format!("expected trace hash {native}, found {actual}"))
 }
@@ -77,7 +77,7 @@ fn execute(program: &Path, args: &str, dir: &Path) -> Result<(), String> {
 }
 
 fn copy_files(from: &Path, to: &Path) -> Result<(), String> {
-    place::files(from)
+    paths::files(from)
         .iter()
         .try_for_each(|file| shell::copy(file, &to.join(file.file_name().unwrap_or_default())))
         .map_err(|error| format!("{error:#}"))

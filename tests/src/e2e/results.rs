@@ -1,6 +1,6 @@
 //! The results view: summary, charts and parameter sweeps.
 
-use super::{Visit, ensure, lab, reach};
+use super::{TestContext, accessibility, ensure, lab};
 
 /// Two stores under the same clients, one of them slow.
 const TWO: &str = "\
@@ -37,36 +37,37 @@ at 2s    wipe n1
 expect   failed = 0
 expect   not durable
 ";
-const CATCH: &str =
+const CAPTURE_DOWNLOAD: &str =
     "URL.createObjectURL = blob => { blob.text().then(it => (window.left = it)); throw blob; }";
 
-fn said(lab: &lab::Lab<'_, '_>, script: &str) -> Result<String, String> {
-    let words = lab.0.window.run(&format!("return {script} ?? ''"), &[])?;
-    Ok(words.as_str().unwrap_or_default().to_owned())
+fn eval_string(lab: &lab::LabPage<'_, '_>, script: &str) -> Result<String, String> {
+    let content = lab.0.window.run(&format!("return {script} ?? ''"), &[])?;
+    Ok(content.as_str().unwrap_or_default().to_owned())
 }
 
-pub(super) fn answers(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open_as(visit, TWO, "")?;
+pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open_with_params(ctx, TWO, "")?;
     lab.until("the answer", |lab| {
-        let words = said(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
-        Ok(words.contains("99 % of the"))
+        let content =
+            eval_string(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
+        Ok(content.contains("99 % of the"))
     })?;
-    let hand = "document.querySelector('.chart-hand')";
-    lab.0.window.run(&format!("{hand}.focus()"), &[])?;
+    let cursor = "document.querySelector('.chart-hand')";
+    lab.0.window.run(&format!("{cursor}.focus()"), &[])?;
     for _ in 0..3 {
         lab.0.window.key("ArrowRight")?;
     }
-    let read = said(&lab, &format!("{hand}.getAttribute('aria-valuetext')"))?;
+    let read = eval_string(&lab, &format!("{cursor}.getAttribute('aria-valuetext')"))?;
     ensure(read.contains("near ") && read.contains("far "), format!("a chart reads {read:?}"))?;
     // `r` toggles between results and nodes.
-    lab.0.window.run(&format!("{hand}.blur()"), &[])?;
+    lab.0.window.run(&format!("{cursor}.blur()"), &[])?;
     lab.0.window.key("r")?;
     lab.0.window.find(".stage:not(.small) [data-role='storage']")?;
     lab.0.window.key("r")?;
     lab.0.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;
     // CSV and SVG exports include the share link.
-    lab.0.window.run(CATCH, &[])?;
-    for (kind, wanted) in [
+    lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
+    for (kind, expected) in [
         ("csv", "\n\"p99\",\"near\",\"0."),
         ("csv", ",\"Side by side, with"),
         ("svg", ">near</text>"),
@@ -76,16 +77,17 @@ pub(super) fn answers(visit: &mut Visit<'_>) -> Result<(), String> {
             .window
             .click(&format!(".results [data-role='tables-head'] [data-role='chart-{kind}']"))?;
         lab.until(kind, |lab| {
-            Ok(said(lab, "window.left").is_ok_and(|it| it.contains(wanted) && it.contains("#1.")))
+            Ok(eval_string(lab, "window.left")
+                .is_ok_and(|it| it.contains(expected) && it.contains("#1.")))
         })?;
     }
     Ok(())
 }
 
-pub(super) fn marks_no_luck(visit: &mut Visit<'_>) -> Result<(), String> {
+pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let text =
         "end 300ms\ntransfers near: 2 clients, at-first\ntransfers far: 2 clients, 3 replicas\n";
-    let lab = lab::open_as(visit, text, "&view=results")?;
+    let lab = lab::open_with_params(ctx, text, "&view=results")?;
     let window = lab.0.window;
     window.find("[data-role='bars'] [data-metric='p50'] [data-cluster='near']")?;
     let marked = window.run("return document.querySelectorAll('.bar.best').length", &[])?;
@@ -94,63 +96,65 @@ pub(super) fn marks_no_luck(visit: &mut Visit<'_>) -> Result<(), String> {
     window.find("[data-metric='p50'] .bar.best[data-cluster='near']").map(drop)
 }
 
-pub(super) fn lays_over(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open_as(visit, super::RING, "&view=results")?;
+pub(super) fn overlays_branch(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open_with_params(ctx, super::RING, "&view=results")?;
     lab.0.window.find("[data-role='answer']")?;
     lab.0.window.key("b")?;
     lab.0.window.click("[data-role='lay-over']")?;
     let names = "[...document.querySelectorAll('.chart-name')].map(it => it.textContent).join(' ')";
     lab.until("two lines in the charts", |lab| {
-        let names = said(lab, names)?;
+        let names = eval_string(lab, names)?;
         Ok(names.contains("here") && names.contains("fork"))
     })?;
     // Nothing was changed yet, so both answered alike.
     lab.until("the answer of both", |lab| {
-        let words = said(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
-        Ok(words.split_once(" In the fork: ").is_some_and(|(here, fork)| here == fork))
+        let content =
+            eval_string(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
+        Ok(content.split_once(" In the fork: ").is_some_and(|(here, fork)| here == fork))
     })?;
     lab.0.window.click("[data-role='lay-over']")?;
-    lab.until("one run", |lab| Ok(!said(lab, names)?.contains("fork")))
+    lab.until("one run", |lab| Ok(!eval_string(lab, names)?.contains("fork")))
 }
 
-pub(super) fn lays_seeds(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open_as(visit, &format!("{TWO}expect   p99(near) < 20ms\n"), "")?;
+pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open_with_params(ctx, &format!("{TWO}expect   p99(near) < 20ms\n"), "")?;
     lab.0.window.find(".chart .course-band")?;
     lab.0.window.click("[data-role='lay-seed']")?;
-    lab.shows("[data-role=answer]", "With seed 4: ")?;
+    lab.wait_for_text("[data-role=answer]", "With seed 4: ")?;
     // An exported line chart includes its title and legend.
-    lab.0.window.run(CATCH, &[])?;
+    lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
     lab.0.window.click("figure.chart .chart-head button")?;
     lab.0.window.click("figure.chart [data-role='chart-svg']")?;
     lab.0.window.wait_until(
         "['Latency, p99', '>near<', 'expected of a', '#1.'].every(it => window.left?.includes(it))",
     )?;
     lab.0.window.key("Escape")?;
-    reach::clean_in_both(lab.0)
+    accessibility::audit_both_themes(lab.0)
 }
 
-pub(super) fn keep_quiet(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, STORY)?;
+pub(super) fn defers_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, STORY)?;
     lab.0.window.find("[data-role='reveal']")?;
     lab.0.window.find("[data-role='gauge']")?;
-    ensure(lab.0.window.all("[data-verdict]")?.is_empty(), "verdicts spoil the story")?;
+    ensure(lab.0.window.find_all("[data-verdict]")?.is_empty(), "verdicts spoil the story")?;
     let top = "String(document.querySelector('.stage-side').getBoundingClientRect().top)";
-    let before = said(&lab, top)?;
+    let before = eval_string(&lab, top)?;
     lab.0.window.click("[data-role='share']")?;
     lab.0.window.find(".notice")?;
-    ensure(said(&lab, top)? == before, "a notice pushes the stage")?;
+    ensure(eval_string(&lab, top)? == before, "a notice pushes the stage")?;
     lab.key_on("[data-role=to-start]", "End")?;
     lab.0.window.find("[data-verdict='good']")?;
-    lab.shows("[data-verdict='caught']", "caught, as expected")
+    lab.wait_for_text("[data-verdict='caught']", "caught, as expected")
 }
 
-pub(super) fn varies(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open_as(visit, MORE, "")?;
+pub(super) fn plots_parameter_sweep(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open_with_params(ctx, MORE, "")?;
     lab.until("a line for each value", |lab| {
-        Ok(lab.0.window.all("[data-role='curves'] tr[data-value]")?.len() == 3)
+        Ok(lab.0.window.find_all("[data-role='curves'] tr[data-value]")?.len() == 3)
     })?;
     lab.until("the law", |lab| {
-        let words = said(lab, "document.querySelector('[data-role=curves-told]')?.textContent")?;
-        Ok(words.contains("scalability"))
+        let content =
+            eval_string(lab, "document.querySelector('[data-role=curves-told]')?.textContent")?;
+        Ok(content.contains("scalability"))
     })
 }

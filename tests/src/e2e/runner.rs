@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::report::Report;
-use super::{Flow, MAIN_FLOWS, OTHER_FLOWS, TIMED, Visit};
-use crate::place;
-use crate::site::Site;
+use super::{EXCLUSIVE_FLOW, Flow, MAIN_FLOWS, OTHER_FLOWS, TestContext};
+use crate::paths;
+use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
 /// Retries per run, for browser hangs only.
@@ -45,7 +45,7 @@ pub fn run(options: &Options) -> Result<bool, String> {
         .iter()
         .chain(if options.main { &[] } else { OTHER_FLOWS })
         .filter(|(name, _)| options.only.iter().any(|text| name.contains(text)))
-        .partition(|(name, _)| *name == TIMED);
+        .partition(|(name, _)| *name == EXCLUSIVE_FLOW);
     if exclusive.is_empty() && concurrent.is_empty() {
         return Err(format!("no flow matches {:?}", options.only));
     }
@@ -77,14 +77,14 @@ impl Runner<'_> {
                 loop {
                     // A failed flow may leave any state behind, so its session is not reused.
                     let (window, site) = session.take().map_or_else(|| self.open(engine), Ok)?;
-                    let mut visit = Visit::new(&window, site.address());
-                    let result = flow(&mut visit);
-                    visit.remarks.iter().for_each(|remark| println!("note: {name}: {remark}"));
+                    let mut ctx = TestContext::new(&window, site.address());
+                    let result = flow(&mut ctx);
+                    ctx.notes.iter().for_each(|remark| println!("note: {name}: {remark}"));
                     let Err(error) = result else {
                         session = Some((window, site));
                         return Ok(());
                     };
-                    let hung = !visit.alive || !window.draws(FRAME_TIMEOUT);
+                    let hung = !ctx.page_started || !window.is_rendering(FRAME_TIMEOUT);
                     let error = format!("{error}\n{}", diagnostics(&window, &name));
                     if !hung
                         || retried
@@ -99,22 +99,22 @@ impl Runner<'_> {
         }
     }
 
-    fn open(&self, engine: Engine) -> Result<(Window, Site), String> {
+    fn open(&self, engine: Engine) -> Result<(Window, StaticServer), String> {
         let window = Window::open(engine)?;
         window.resize(1400, 900).ok();
         let rate = self.options.slower;
         if rate > 1 && engine == Engine::Chromium {
             window.devtools("Emulation.setCPUThrottlingRate", &json!({ "rate": rate }))?;
         }
-        Ok((window, Site::open(&self.options.dist)?))
+        Ok((window, StaticServer::open(&self.options.dist)?))
     }
 }
 
 /// Saves a screenshot and describes the window's URL and console.
 fn diagnostics(window: &Window, name: &str) -> String {
     let stem = name.replace(|c: char| !c.is_alphanumeric(), "-");
-    let file = place::scratch().join(format!("failed/{stem}.png"));
-    let screenshot = window.picture(&file).err().unwrap_or_else(|| file.display().to_string());
+    let file = paths::scratch().join(format!("failed/{stem}.png"));
+    let screenshot = window.screenshot(&file).err().unwrap_or_else(|| file.display().to_string());
     let url = window.address().unwrap_or_default();
     let console: String = window.console().iter().map(|line| format!("\n  {line}")).collect();
     format!("  screenshot: {screenshot}\n  url: {url}{console}")

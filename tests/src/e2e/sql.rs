@@ -1,6 +1,6 @@
 //! The SQL console.
 
-use super::{Visit, ensure, lab, reach};
+use super::{TestContext, accessibility, ensure, lab};
 
 const SHOP: &str = "\
 seed     1
@@ -11,20 +11,20 @@ end      3s
 expect   right-answers
 ";
 
-pub(super) fn asks(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, SHOP)?;
+pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, SHOP)?;
     lab.0.window.press(".lanes")?;
     lab.until("the rows", |lab| {
-        Ok(lab.0.window.all("[data-role='sql-tables'] figure")?.len() == 1)
+        Ok(lab.0.window.find_all("[data-role='sql-tables'] figure")?.len() == 1)
     })?;
     let field = "document.querySelector('[data-role=sql-text]')";
     lab.0.window.run(&format!("{field}.focus()"), &[])?;
     lab.0.window.type_text("slect 1")?;
     lab.0.window.key("Control+Enter")?;
     lab.until("the mistake", |lab| {
-        let said =
+        let output =
             lab.0.window.run("return document.querySelector('.sql-wrong')?.textContent", &[])?;
-        Ok(said.as_str().is_some_and(|said| said.contains("did you mean SELECT")))
+        Ok(output.as_str().is_some_and(|output| output.contains("did you mean SELECT")))
     })?;
     ensure(!lab.text()?.contains("slect"), "what is no SQL stands in the text")?;
     lab.0.window.run(&format!("{field}.value = ''"), &[])?;
@@ -35,17 +35,17 @@ pub(super) fn asks(visit: &mut Visit<'_>) -> Result<(), String> {
         let script = "return document.querySelector('[data-role=sql-answer] td')?.textContent";
         Ok(lab.0.window.run(script, &[])? == "60")
     })?;
-    lab.shows("[data-role=sql-bytes]", "1.44 kB in all")?;
-    let lanes = lab.0.window.all("[data-role='sql-lanes'] li")?.len();
+    lab.wait_for_text("[data-role=sql-bytes]", "1.44 kB in all")?;
+    let lanes = lab.0.window.find_all("[data-role='sql-lanes'] li")?.len();
     ensure(lanes == 3, format!("{lanes} lanes for three shards"))?;
     // A rejected statement takes no simulated time but must still appear last.
-    types(&lab, "select m from t", "Control+Enter")?;
-    lab.shows("[data-role=sql-one]", "there is no column m")?;
-    let lab::Lab(visit) = lab;
-    reach::clean_in_both(visit)
+    type_and_press(&lab, "select m from t", "Control+Enter")?;
+    lab.wait_for_text("[data-role=sql-one]", "there is no column m")?;
+    let lab::LabPage(ctx) = lab;
+    accessibility::audit_both_themes(ctx)
 }
 
-fn types(lab: &lab::Lab<'_, '_>, text: &str, key: &str) -> Result<(), String> {
+fn type_and_press(lab: &lab::LabPage<'_, '_>, text: &str, key: &str) -> Result<(), String> {
     lab.0.window.run(
         "const it = document.querySelector('[data-role=sql-text]'); it.value = ''; it.focus()",
         &[],
@@ -54,90 +54,92 @@ fn types(lab: &lab::Lab<'_, '_>, text: &str, key: &str) -> Result<(), String> {
     lab.0.window.key(key)
 }
 
-pub(super) fn compares(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, SHOP)?;
+pub(super) fn compares(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, SHOP)?;
     let window = &lab.0.window;
     window.press(".lanes")?;
-    lab.shows("[data-role=sql-tables]", "90 rows")?;
-    types(&lab, "sel", "Tab")?;
+    lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
+    type_and_press(&lab, "sel", "Tab")?;
     window.type_text(" id from t where n = 7")?;
     window.key("Control+Enter")?;
-    lab.shows("[data-role=sql-list]", "select id from t where n = 7")?;
+    lab.wait_for_text("[data-role=sql-list]", "select id from t where n = 7")?;
     window.click("[data-role=sql-rekey] summary")?;
     window.click("[data-role=sql-rekey] button:nth-child(2)")?;
-    lab.shows("[data-role=sql-compared] td", "3 → 1")?;
-    lab.shows("[data-role=sql-plan] mark", "(1 of 3)")?;
-    types(&lab, "select count(*) from t a join t b on a.id = b.n", "Control+Enter")?;
+    lab.wait_for_text("[data-role=sql-compared] td", "3 → 1")?;
+    lab.wait_for_text("[data-role=sql-plan] mark", "(1 of 3)")?;
+    type_and_press(&lab, "select count(*) from t a join t b on a.id = b.n", "Control+Enter")?;
     window.click("[data-role=sql-force]")?;
-    lab.shows("[data-role=sql-plan] mark", "join_strategy forces")?;
+    lab.wait_for_text("[data-role=sql-plan] mark", "join_strategy forces")?;
     let focus = window.run("return document.activeElement.dataset.sheet", &[])?;
     ensure(focus == "sql", "the focus went away with the button")?;
-    let lab::Lab(visit) = lab;
-    reach::clean(visit)
+    let lab::LabPage(ctx) = lab;
+    accessibility::audit(ctx)
 }
 
-pub(super) fn scrolls(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, SHOP)?;
+pub(super) fn scrolls(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, SHOP)?;
     lab.0.window.press(".lanes")?;
-    types(&lab, "select i from generate_series(1, 1000000) as i", "Control+Enter")?;
-    lab.shows("[data-role=sql-place]", "Rows 1 to 9 of 1,000,000")?;
+    type_and_press(&lab, "select i from generate_series(1, 1000000) as i", "Control+Enter")?;
+    lab.wait_for_text("[data-role=sql-place]", "Rows 1 to 9 of 1,000,000")?;
     lab.0.window.run("document.querySelector('[data-role=sql-answer]').focus()", &[])?;
     lab.0.window.key("End")?;
-    lab.shows("[data-role=sql-answer] td", "1000000")?;
-    types(
+    lab.wait_for_text("[data-role=sql-answer] td", "1000000")?;
+    type_and_press(
         &lab,
         "create table shop (id int, owner int); select create_distributed_table('shop', 'owner')",
         "Control+Enter",
     )?;
-    lab.shows("[data-role=sql-tables]", "owner, using citus")?;
+    lab.wait_for_text("[data-role=sql-tables]", "owner, using citus")?;
     // Changing the key keeps the hash function, to preserve colocation.
     lab.0.window.click("[data-role=sql-rekey] summary")?;
     lab.0.window.click("[data-role=sql-rekey] button")?;
-    lab.shows("[data-role=sql-tables]", "of id, using citus")
+    lab.wait_for_text("[data-role=sql-tables]", "of id, using citus")
 }
 
-pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, SHOP)?;
+pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, SHOP)?;
     let window = &lab.0.window;
     window.press(".lanes")?;
-    lab.shows("[data-role=sql-tables]", "90 rows")?;
+    lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     // Schema import is all or nothing.
-    types(&lab, "create table u (id int); create table t (id int)", "Control+Enter")?;
-    lab.shows(".sql-wrong", "Nothing was run")?;
+    type_and_press(&lab, "create table u (id int); create table t (id int)", "Control+Enter")?;
+    lab.wait_for_text(".sql-wrong", "Nothing was run")?;
     // This query cannot be predicted to exceed the row limit.
     let endless = "select count(*) from generate_series(1, 1000000) a where exists \
         (select 1 from generate_series(a, a + 1000000) b where b < 0)";
-    types(&lab, endless, "Control+Enter")?;
-    lab.shows("[data-role=sql-gone]", "A node is stopped at 200")?;
+    type_and_press(&lab, endless, "Control+Enter")?;
+    lab.wait_for_text("[data-role=sql-gone]", "A node is stopped at 200")?;
     window.key("Escape")?;
-    lab.until("the end of it", |lab| Ok(lab.0.window.all("[data-role=sql-long]")?.is_empty()))?;
+    lab.until("the end of it", |lab| {
+        Ok(lab.0.window.find_all("[data-role=sql-long]")?.is_empty())
+    })?;
     ensure(!lab.text()?.contains("exists"), "what was cancelled stands in the text")?;
     // An oversized cross join is rejected up front.
     let all = "select count(*) from generate_series(1, 1000000) a, generate_series(1, 1000000) b";
-    types(&lab, all, "Control+Enter")?;
-    lab.shows("[data-role=sql-one]", "more than 200000000 rows")
+    type_and_press(&lab, all, "Control+Enter")?;
+    lab.wait_for_text("[data-role=sql-one]", "more than 200000000 rows")
 }
 
-pub(super) fn halts(visit: &mut Visit<'_>) -> Result<(), String> {
+pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // Hours of work, in a link.
     let endless = "every 10ms from 1s until 2900ms bob: run \"select count(*) from generate_series(1, 1000000) a \
         where exists (select 1 from generate_series(a, a + 1000000) b where b < 0)\"\n";
-    let lab = lab::open(visit, &format!("{SHOP}{endless}"))?;
-    lab.shows("[data-role=halted]", "A statement at 1 s takes long")?;
-    lab.shows("[data-role=halted] [data-role=sql-gone]", "A node is stopped at 200")?;
+    let lab = lab::open(ctx, &format!("{SHOP}{endless}"))?;
+    lab.wait_for_text("[data-role=halted]", "A statement at 1 s takes long")?;
+    lab.wait_for_text("[data-role=halted] [data-role=sql-gone]", "A node is stopped at 200")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-cancel]")?;
-    lab.shows("[data-role=halted]", "for as long as it takes")?;
+    lab.wait_for_text("[data-role=halted]", "for as long as it takes")?;
     // All before it can be looked at.
     lab.0.window.press(".lanes")?;
-    lab.shows("[data-role=sql-tables]", "90 rows")?;
-    let lab::Lab(visit) = lab;
-    reach::clean_in_both(visit)?;
+    lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
+    let lab::LabPage(ctx) = lab;
+    accessibility::audit_both_themes(ctx)?;
     let long =
         "at 1s bob: run \"select count(*) from generate_series(1, 40000000) i where i % 8 = 0\"\n";
-    let lab = lab::open(visit, &format!("{}{long}", SHOP.replace("3s", "2s")))?;
-    lab.shows("[data-role=halted]", "comes to: 5000000")?;
-    lab.shows("[data-role=halted]", "1 of 1 expectations hold")?;
+    let lab = lab::open(ctx, &format!("{}{long}", SHOP.replace("3s", "2s")))?;
+    lab.wait_for_text("[data-role=halted]", "comes to: 5000000")?;
+    lab.wait_for_text("[data-role=halted]", "1 of 1 expectations hold")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-anyway]")?;
-    lab.until("its end", |lab| Ok(lab.0.window.all("[data-role=halted]")?.is_empty()))?;
-    lab.shows("[data-role=sql-answer] td", "5000000")
+    lab.until("its end", |lab| Ok(lab.0.window.find_all("[data-role=halted]")?.is_empty()))?;
+    lab.wait_for_text("[data-role=sql-answer] td", "5000000")
 }

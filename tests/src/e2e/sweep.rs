@@ -1,7 +1,7 @@
 //! Seed sweeps, shrinking and nemesis selection.
 
 use super::lab;
-use super::{Visit, ensure};
+use super::{TestContext, ensure};
 
 /// Fails under every seed; either fault alone is sufficient.
 const FAILING: &str = "\
@@ -17,18 +17,18 @@ at 4s    restart n1
 expect   always unavailable-now = 0
 ";
 
-fn said(lab: &lab::Lab<'_, '_>, script: &str) -> Result<String, String> {
-    let words = lab.0.window.run(&format!("return {script} ?? ''"), &[])?;
-    Ok(words.as_str().unwrap_or_default().to_owned())
+fn eval_string(lab: &lab::LabPage<'_, '_>, script: &str) -> Result<String, String> {
+    let content = lab.0.window.run(&format!("return {script} ?? ''"), &[])?;
+    Ok(content.as_str().unwrap_or_default().to_owned())
 }
 
-fn words_of(lab: &lab::Lab<'_, '_>, role: &str) -> Result<String, String> {
-    said(lab, &format!("document.querySelector('[data-role={role}]')?.textContent"))
+fn text_of(lab: &lab::LabPage<'_, '_>, role: &str) -> Result<String, String> {
+    eval_string(lab, &format!("document.querySelector('[data-role={role}]')?.textContent"))
 }
 
-pub(super) fn maps_and_shrinks(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, FAILING)?;
-    lab.unfold("sweep")?;
+pub(super) fn maps_and_shrinks(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, FAILING)?;
+    lab.expand_section("sweep")?;
     let count = "const field = document.querySelector('[data-role=sweep] input[type=number]');
         field.value = '12'; field.dispatchEvent(new Event('input', { bubbles: true }));
         document.querySelector('[data-role=sweep-start]').click();";
@@ -43,46 +43,49 @@ pub(super) fn maps_and_shrinks(visit: &mut Visit<'_>) -> Result<(), String> {
     )?;
     lab.0.window.run(count, &[])?;
     lab.until("all seeds", |lab| {
-        Ok(words_of(lab, "sweep-summary")?.starts_with("12 of 12 seeds, 12 "))
+        Ok(text_of(lab, "sweep-summary")?.starts_with("12 of 12 seeds, 12 "))
     })?;
-    let tally = words_of(&lab, "sweep-tally")?;
+    let tally = text_of(&lab, "sweep-tally")?;
     ensure(tally == "always unavailable-now = 0 fails in 12", format!("the count says {tally}"))?;
-    ensure(lab.0.window.all("[data-role='seeds'] [data-seed]")?.len() == 12, "a cell is missing")?;
     ensure(
-        lab.0.window.all("[data-role='seeds'] [tabindex='0']")?.len() == 1,
+        lab.0.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
+        "a cell is missing",
+    )?;
+    ensure(
+        lab.0.window.find_all("[data-role='seeds'] [tabindex='0']")?.len() == 1,
         "more than one cell is reached by Tab",
     )?;
     // The first failure is shrunk automatically.
-    lab.until("a short text", |lab| Ok(!words_of(lab, "shrunk")?.is_empty()))?;
-    let text = words_of(&lab, "shrunk")?;
-    ensure(blamed(&text), format!("this is not short: {text}"))?;
+    lab.until("a short text", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
+    let text = text_of(&lab, "shrunk")?;
+    ensure(is_minimal(&text), format!("this is not short: {text}"))?;
     ensure(
-        words_of(&lab, "shrink-progress")?.contains("texts tried"),
+        text_of(&lab, "shrink-progress")?.contains("texts tried"),
         "nobody says how many texts were tried",
     )?;
     let again = "document.querySelectorAll('[data-role=shrink-start]')[2].click()";
     lab.0.window.run(again, &[])?;
     lab.until("the third seed", |lab| {
-        Ok(words_of(lab, "shrink")?.starts_with("Seed 3,") && !words_of(lab, "shrunk")?.is_empty())
+        Ok(text_of(lab, "shrink")?.starts_with("Seed 3,") && !text_of(lab, "shrunk")?.is_empty())
     })?;
     // Arrows lead from cell to cell, and Enter into the lab with that seed.
     lab.0.window.run("document.querySelector('[data-seed=\"1\"]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
     lab.0.window.key("ArrowRight")?;
-    let here = said(&lab, "document.activeElement.dataset.seed")?;
+    let here = eval_string(&lab, "document.activeElement.dataset.seed")?;
     ensure(here == "3", format!("two steps lead to seed {here}"))?;
     lab.0.window.key("Enter")?;
     lab.until_text_has("seed     3")?;
     ensure(
-        lab.0.window.all("[data-role='seeds'] [data-seed]")?.len() == 12,
+        lab.0.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
         "the map is gone after a seed was opened",
     )?;
     lab.0.window.run("document.querySelector('[data-role=shrink-open]').click()", &[])?;
-    lab.until("the short text in the lab", |lab| Ok(blamed(&lab.text()?)))
+    lab.until("the short text in the lab", |lab| Ok(is_minimal(&lab.text()?)))
 }
 
 /// Whether exactly one fault and its recovery remain.
-fn blamed(text: &str) -> bool {
+fn is_minimal(text: &str) -> bool {
     let timed: Vec<&str> = text.lines().filter(|line| line.starts_with("at ")).collect();
     let faults =
         [["at 1s    pause n2", "at 3s    resume n2"], ["at 2s    crash n1", "at 4s    restart n1"]];
@@ -93,13 +96,13 @@ fn blamed(text: &str) -> bool {
 const CHOOSE: &str = "const field = document.querySelector('[data-role=nemesis]');
     field.value = arguments[0]; field.dispatchEvent(new Event('change', { bubbles: true }));";
 
-pub(super) fn chooses_trouble(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, FAILING)?;
-    lab.unfold("sweep")?;
+pub(super) fn selects_nemesis(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, FAILING)?;
+    lab.expand_section("sweep")?;
     lab.0.window.find("[data-role='nemesis']")?;
     lab.0.window.run(CHOOSE, &["0".into()])?;
     lab.until_text_has("nemesis  crash pause, every")?;
-    lab.until("its meaning", |lab| Ok(words_of(lab, "nemesis-means")?.starts_with("Nodes fall")))?;
+    lab.until("its meaning", |lab| Ok(text_of(lab, "nemesis-means")?.starts_with("Nodes fall")))?;
     lab.0.window.run(CHOOSE, &["1".into()])?;
     lab.until_text_has("nemesis  cut one-way, every")?;
     ensure(lab.text()?.matches("nemesis").count() == 1, "the first mix is still there")?;
@@ -107,7 +110,7 @@ pub(super) fn chooses_trouble(visit: &mut Visit<'_>) -> Result<(), String> {
     lab.until("no nemesis", |lab| Ok(!lab.text()?.contains("nemesis")))?;
     lab.0.window.click("[data-role='undo']")?;
     lab.until_text_has("nemesis  cut one-way, every")?;
-    let refused = said(
+    let refused = eval_string(
         &lab,
         "[...document.querySelectorAll('[data-role=nemesis] option')]
             .filter(option => option.disabled).map(option => option.textContent).join()",
@@ -116,20 +119,23 @@ pub(super) fn chooses_trouble(visit: &mut Visit<'_>) -> Result<(), String> {
         refused == "Members and transfers",
         format!("a ring has no members to change, and no other trouble is refused: {refused}"),
     )?;
-    lab.write("title    Paper\nend      1s\nplace    a: ring, 4 nodes, 10 vnodes\n")?;
-    lab.until("a reason", |lab| Ok(words_of(lab, "nemesis-means")?.contains("no machines")))?;
-    let disabled = said(&lab, "String(document.querySelector('[data-role=nemesis]').disabled)")?;
+    lab.set_text("title    Paper\nend      1s\nplace    a: ring, 4 nodes, 10 vnodes\n")?;
+    lab.until("a reason", |lab| Ok(text_of(lab, "nemesis-means")?.contains("no machines")))?;
+    let disabled =
+        eval_string(&lab, "String(document.querySelector('[data-role=nemesis]').disabled)")?;
     ensure(disabled == "true", "paper can be troubled")
 }
 
-pub(super) fn is_clean(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, FAILING)?;
-    lab.unfold("sweep")?;
+pub(super) fn is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, FAILING)?;
+    lab.expand_section("sweep")?;
     lab.0.window.click("[data-role='sweep-start']")?;
-    lab.until("a short text", |lab| Ok(!words_of(lab, "shrunk")?.is_empty()))?;
-    lab.until("no more seeds to come", |lab| Ok(lab.0.window.all(".seeds .ahead")?.is_empty()))?;
-    let lab::Lab(visit) = lab;
-    super::reach::clean(visit)?;
-    visit.window.run("document.documentElement.dataset.theme = 'dark'", &[])?;
-    super::reach::clean(visit)
+    lab.until("a short text", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
+    lab.until("no more seeds to come", |lab| {
+        Ok(lab.0.window.find_all(".seeds .ahead")?.is_empty())
+    })?;
+    let lab::LabPage(ctx) = lab;
+    super::accessibility::audit(ctx)?;
+    ctx.window.run("document.documentElement.dataset.theme = 'dark'", &[])?;
+    super::accessibility::audit(ctx)
 }

@@ -1,6 +1,6 @@
 //! Transactions and storage engines: by keys alone, on a phone, and clean under axe-core.
 
-use super::{Visit, ensure, lab, reach};
+use super::{TestContext, accessibility, ensure, lab};
 
 const LOST: &str = "\
 end      7s
@@ -24,42 +24,42 @@ end      1s
 engine   a: lsm levelled, 1000 keys, 2 workers, reads 50%
 ";
 
-pub(super) fn explains(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, LOST)?;
+pub(super) fn explains(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, LOST)?;
     lab.key_on("[data-role=to-start]", "End")?;
-    lab.shows("[data-role=source]", "t2's 12 is newer than its snapshot")?;
-    lab.shows("[data-role=found]", "non-repeatable read on x")?;
+    lab.wait_for_text("[data-role=source]", "t2's 12 is newer than its snapshot")?;
+    lab.wait_for_text("[data-role=found]", "non-repeatable read on x")?;
     lab.key_on("[data-role=orders-start]", "Enter")?;
     lab.0
         .window
         .wait_until("document.querySelectorAll('[data-role=order-map] a').length === 20")?;
     lab.key_on("[data-sheet=levels] summary", "Enter")?;
     lab.key_on("[data-role=levels-start]", "Enter")?;
-    lab.shows("[data-role=levels] td", "lost update")?;
+    lab.wait_for_text("[data-role=levels] td", "lost update")?;
     lab.key_on("[data-role=hermitage-start]", "Enter")?;
-    lab.shows("[data-role=levels] thead", "G2-item")?;
-    lab.shows("[data-role=levels] tbody th", "memgraph")?;
-    reach::clean_in_both(lab.0)
+    lab.wait_for_text("[data-role=levels] thead", "G2-item")?;
+    lab.wait_for_text("[data-role=levels] tbody th", "memgraph")?;
+    accessibility::audit_both_themes(lab.0)
 }
 
-pub(super) fn fit_a_phone(visit: &mut Visit<'_>) -> Result<(), String> {
-    visit.window.resize(390, 740)?;
-    let seen = narrow(visit);
-    visit.window.resize(1400, 900)?;
+pub(super) fn fit_a_phone(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.window.resize(390, 740)?;
+    let seen = narrow(ctx);
+    ctx.window.resize(1400, 900)?;
     seen
 }
 
-fn narrow(visit: &mut Visit<'_>) -> Result<(), String> {
+fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
     for (text, role) in [(LOST, "versions"), (ENGINE, "engine-costs"), (CONTENDED, "rows")] {
-        let lab = lab::open(visit, text)?;
+        let lab = lab::open(ctx, text)?;
         lab.key_on("[data-role=to-start]", "End")?;
         lab.0.window.find(&format!("[data-role={role}]"))?;
         let fits =
             lab.0.window.run("return document.documentElement.scrollWidth <= innerWidth", &[])?;
         ensure(fits == true, format!("with {role} the lab scrolls aside"))?;
-        reach::clean(lab.0)?;
+        accessibility::audit(lab.0)?;
     }
-    let lab = lab::Lab(visit);
+    let lab = lab::LabPage(ctx);
     lab.key_on("[data-role=rows]", "ArrowRight")?;
     lab.until_text_has("2 rows")
 }

@@ -1,6 +1,6 @@
 //! The commit and sharding labs: coordinator crashes, migrations and alerts.
 
-use super::{Visit, ensure, lab, reach};
+use super::{TestContext, accessibility, ensure, lab};
 
 const BANK: &str = "\
 seed     1
@@ -12,28 +12,28 @@ end      3s
 expect   bank-total
 ";
 
-pub(super) fn waits(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, BANK)?;
+pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, BANK)?;
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
     lab.until("the accounts in doubt", |lab| {
-        Ok(lab.0.window.all("[data-sheet='transfers'] .tile.doubt")?.len() == 2)
+        Ok(lab.0.window.find_all("[data-sheet='transfers'] .tile.doubt")?.len() == 2)
     })?;
-    let lanes = lab.0.window.all("[data-role='transfer-lanes'] li")?.len();
+    let lanes = lab.0.window.find_all("[data-role='transfer-lanes'] li")?.len();
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
-    reach::clean_in_both(lab.0)?;
+    accessibility::audit_both_themes(lab.0)?;
     lab.key_on("[data-role=resolve]", "Enter")?;
     lab.until_text_has("resolve n1 commit")
 }
 
 /// A shard is moved, the move is paused or reversed, and a machine is drained: all by keys.
-pub(super) fn moves(visit: &mut Visit<'_>) -> Result<(), String> {
+pub(super) fn moves(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let text = "network latency 1ms, bandwidth 1MB/s\nshards 6 machines, 2 groups, 2 shards, moves catch-up, balance apart\n\
                 load 400 keys, values 2kB\nat 1s move s0 to g2\nend 1200ms\n";
-    let lab = lab::open(visit, text)?;
+    let lab = lab::open(ctx, text)?;
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
-    lab.shows("[data-role=shard]", "copying")?;
+    lab.wait_for_text("[data-role=shard]", "copying")?;
     lab.key_on("[aria-label='Pause the move of s0']", "Enter")?;
     lab.until_text_has("pause-move s0")?;
     lab.key_on("[aria-label='Drain n3']", "Enter")?;
@@ -54,7 +54,7 @@ pub(super) fn moves(visit: &mut Visit<'_>) -> Result<(), String> {
     )?;
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
-    lab.shows("[data-role=shard-group]", "s0")?;
+    lab.wait_for_text("[data-role=shard-group]", "s0")?;
     for (button, statement) in [
         ("[data-role=add-machine]", "join a.n7"),
         ("[data-role=throttle]", "a: throttle-moves 100kB/s"),
@@ -66,13 +66,13 @@ pub(super) fn moves(visit: &mut Visit<'_>) -> Result<(), String> {
     }
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
-    lab.shows("[data-group=g3] [data-role=shard]", "s")?;
-    lab.shows("[data-role=throttle]", "Lift the limit")
+    lab.wait_for_text("[data-group=g3] [data-role=shard]", "s")?;
+    lab.wait_for_text("[data-role=throttle]", "Lift the limit")
 }
 
 /// A shard is killed once it was asked for its vote, so that the next messages to it are lost.
-pub(super) fn kills(visit: &mut Visit<'_>) -> Result<(), String> {
-    let lab = lab::open(visit, &BANK.replace("when n2 prepared crash coordinator\n", ""))?;
+pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, &BANK.replace("when n2 prepared crash coordinator\n", ""))?;
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
     lab.0.window.click("[data-role=show-messages]")?;
@@ -85,29 +85,29 @@ pub(super) fn kills(visit: &mut Visit<'_>) -> Result<(), String> {
         &format!("{passage}.dispatchEvent(new MouseEvent('click', {{ bubbles: true }}))"),
         &[],
     )?;
-    lab.shows("[data-role=event-panel]", "Kill coordinator before it leaves")?;
+    lab.wait_for_text("[data-role=event-panel]", "Kill coordinator before it leaves")?;
     // The next message is a vote, and the one before that the question again.
     lab.key_on("[data-role=spacetime]", "ArrowDown")?;
-    lab.shows("[data-role=event-panel]", "Kill coordinator before this")?;
+    lab.wait_for_text("[data-role=event-panel]", "Kill coordinator before this")?;
     let is_chosen = format!("return {passage}.classList.contains('chosen')");
     lab.until("the next message", |lab| Ok(lab.0.window.run(&is_chosen, &[])? == false))?;
     lab.0.window.key("ArrowUp")?;
     lab.until("the question", |lab| Ok(lab.0.window.run(&is_chosen, &[])? == true))?;
     lab.0.window.click("[data-role=kill-after]")?;
     lab.until_text_has("at 104.001ms crash n")?;
-    lab.until("a lost message", |lab| Ok(!lab.0.window.all(".passage.lost")?.is_empty()))
+    lab.until("a lost message", |lab| Ok(!lab.0.window.find_all(".passage.lost")?.is_empty()))
 }
 
 /// A report that asks all groups raises an alert.
-pub(super) fn alerts(visit: &mut Visit<'_>) -> Result<(), String> {
+pub(super) fn alerts(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(
-        visit,
+        ctx,
         "shards 3 machines, 2 groups, 4 shards\nload 80 keys\ntraffic c: 20/s, 100% scan\nend 3s\n",
     )?;
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
-    lab.shows("[data-role=alerts]", "alert: scatter ratio 100 %, above 5 %")?;
-    lab.shows(".gauges .fault", "scatter ratio")?;
+    lab.wait_for_text("[data-role=alerts]", "alert: scatter ratio 100 %, above 5 %")?;
+    lab.wait_for_text(".gauges .fault", "scatter ratio")?;
     // Cells of the heat map show their operations, and can be looked at closer.
     lab.key_on("[data-role=heat-frame]", "ArrowRight")?;
     for key in
@@ -115,12 +115,12 @@ pub(super) fn alerts(visit: &mut Visit<'_>) -> Result<(), String> {
     {
         lab.0.window.key(key)?;
     }
-    lab.shows("[data-role=heat-chosen]", "s1 to s2, 0")?;
-    lab.shows("[data-role=heat-operations] li", " after ")?;
+    lab.wait_for_text("[data-role=heat-chosen]", "s1 to s2, 0")?;
+    lab.wait_for_text("[data-role=heat-operations] li", " after ")?;
     lab.0.window.key("Enter")?;
-    lab.until("two rows", |lab| Ok(lab.0.window.all("[data-role=heat] li")?.len() == 2))?;
+    lab.until("two rows", |lab| Ok(lab.0.window.find_all("[data-role=heat] li")?.len() == 2))?;
     lab.0.window.press("[data-role=heat-frame]")?;
-    lab.shows("[data-role=heat-chosen]", " open")?;
-    let lab::Lab(visit) = lab;
-    reach::clean(visit)
+    lab.wait_for_text("[data-role=heat-chosen]", " open")?;
+    let lab::LabPage(ctx) = lab;
+    accessibility::audit(ctx)
 }

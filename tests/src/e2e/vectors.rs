@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use super::ensure;
 use super::report::Report;
-use crate::check::Known;
-use crate::place;
-use crate::vector::Asked;
+use crate::check::KnownHistory;
+use crate::oracle_client::OracleClient;
+use crate::paths;
 use crate::webdriver::Engine;
 
 /// Selects vectors and browsers.
@@ -24,17 +24,17 @@ pub struct Options {
 /// Runs one test per browser and returns whether all passed.
 pub fn run(options: &Options) -> Result<bool, String> {
     let mut paths = options.paths.clone();
-    paths.push(place::root().join("tests/golden/vectors"));
+    paths.push(paths::root().join("tests/golden/vectors"));
     let files = shardlab_cli::vectors::files(&paths).map_err(|error| error.to_string())?;
     let report = Report::default();
-    let mut histories = Known::own();
-    match Known::outside() {
+    let mut histories = KnownHistory::golden();
+    match KnownHistory::external() {
         Some(external) => histories.extend(external),
         None => report.skip("external histories", "the corpus is not available"),
     }
     for &engine in &options.engine {
         report.test(&format!("{}: vectors and histories", engine.name()), || {
-            let mut browser = Asked::in_browser(engine, &options.oracle)?;
+            let mut browser = OracleClient::in_browser(engine, &options.oracle)?;
             let mut failures = browser.check_vectors(&files)?;
             for history in &histories {
                 failures.extend(history.check(&mut browser)?);

@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use shardlab_cli::scenario::report::report;
+use shardlab_cli::scenario::report::run_scenario;
 
-use crate::place;
-use crate::site::Site;
+use crate::paths;
+use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
 const HERO_SCENARIO: &str = "web/app/src/pages/hero.lab";
@@ -67,28 +67,28 @@ impl Scenario {
 }
 
 fn hero() -> Result<Scenario, String> {
-    let text = place::read(&place::root().join(HERO_SCENARIO))?;
-    let hash = report(HERO_SCENARIO, &text).map_err(|error| error.to_string())?.hash;
+    let text = paths::read(&paths::root().join(HERO_SCENARIO))?;
+    let hash = run_scenario(HERO_SCENARIO, &text).map_err(|error| error.to_string())?.hash;
     Ok(Scenario { name: "hero".to_owned(), text, trace: format!("{hash:016x}") })
 }
 
 fn still_is_current(hero: &Scenario) -> bool {
-    place::read(&place::root().join(HERO_STILL)).is_ok_and(|html| html.starts_with(&hero.stamp()))
+    paths::read(&paths::root().join(HERO_STILL)).is_ok_and(|html| html.starts_with(&hero.stamp()))
 }
 
 /// All gallery scenarios, grouped by preview file. A file whose lab was removed has none.
 fn gallery() -> Result<BTreeMap<PathBuf, Vec<Scenario>>, String> {
-    let root = place::root();
+    let root = paths::root();
     let stem = |path: &Path| path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    let mut files: BTreeMap<_, _> = place::files(&root.join("static/previews"))
+    let mut files: BTreeMap<_, _> = paths::files(&root.join("static/previews"))
         .into_iter()
         .filter(|file| file.extension().is_some_and(|extension| extension == "jsonl"))
         .map(|file| (file, Vec::new()))
         .collect();
-    for source in place::files(&root.join("static/scenarios")) {
+    for source in paths::files(&root.join("static/scenarios")) {
         let (name, lab) = (stem(&source), source.parent().map(stem).unwrap_or_default());
         let trace = pinned_trace(&lab, &name).unwrap_or_default();
-        let scenario = Scenario { name, text: place::read(&source)?, trace };
+        let scenario = Scenario { name, text: paths::read(&source)?, trace };
         files.entry(root.join(format!("static/previews/{lab}.jsonl"))).or_default().push(scenario);
     }
     Ok(files)
@@ -96,14 +96,14 @@ fn gallery() -> Result<BTreeMap<PathBuf, Vec<Scenario>>, String> {
 
 fn pinned_trace(lab: &str, name: &str) -> Option<String> {
     let file = format!("tests/tests/snapshots/suites__gallery__{lab}_traces.snap");
-    let snapshot = place::read(&place::root().join(file)).ok()?;
+    let snapshot = paths::read(&paths::root().join(file)).ok()?;
     let row = snapshot.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '))?;
     row.split_whitespace().next().map(str::to_owned)
 }
 
 /// Reads a preview file. Invalid lines, such as conflict markers, become null and match nothing.
 fn records(file: &Path) -> Vec<Value> {
-    let text = place::read(file).unwrap_or_default();
+    let text = paths::read(file).unwrap_or_default();
     text.lines().map(|line| serde_json::from_str(line).unwrap_or_default()).collect()
 }
 
@@ -131,18 +131,18 @@ pub fn outdated() -> Result<BTreeSet<String>, String> {
 
 /// Records the outdated previews, or all of them, using the page built in `dist`.
 pub fn update(dist: &Path, all: bool) -> Result<(), String> {
-    let site = Site::open(dist)?;
+    let site = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
     // This route runs no simulation of its own.
-    window.visit(&format!("{}#choose-key", site.address()))?;
+    window.navigate(&format!("{}#choose-key", site.address()))?;
     window.wait_until("window.wasmBindings")?;
 
     let hero = hero()?;
     if all || !still_is_current(&hero) {
         let record = hero.capture(&window, "captureHero")?;
         let markup = record["picture"].as_str().ok_or("the hero has no picture")?;
-        place::write(&place::root().join(HERO_STILL), hero.stamp() + markup)?;
+        paths::write(&paths::root().join(HERO_STILL), hero.stamp() + markup)?;
     }
     for (file, scenarios) in gallery()? {
         let existing = if all { Vec::new() } else { records(&file) };
@@ -153,7 +153,7 @@ pub fn update(dist: &Path, all: bool) -> Result<(), String> {
             Some(record) => Ok(format!("{record}\n")),
             None => scenario.capture(&window, "captureCard").map(|record| format!("{record}\n")),
         };
-        place::write(&file, scenarios.iter().map(line).collect::<Result<String, _>>()?)?;
+        paths::write(&file, scenarios.iter().map(line).collect::<Result<String, _>>()?)?;
     }
     Ok(())
 }

@@ -2,30 +2,30 @@
 
 use std::sync::LazyLock;
 
-use shardlab_cli::scenario::report::report;
+use shardlab_cli::scenario::report::run_scenario;
 
-use crate::place;
+use crate::paths;
 
 #[derive(Debug)]
-pub struct Traced {
+pub struct TracedScenario {
     pub name: String,
     pub text: String,
     /// Hexadecimal, as in the JavaScript API.
     pub hash: String,
 }
 
-static GALLERY: LazyLock<Result<Vec<Traced>, String>> = LazyLock::new(|| {
-    let files = place::files(&place::root().join("static/scenarios"));
+static GALLERY: LazyLock<Result<Vec<TracedScenario>, String>> = LazyLock::new(|| {
+    let files = paths::files(&paths::root().join("static/scenarios"));
     let traced = files.iter().map(|file| {
-        let (name, text) = (file.display().to_string(), place::read(file)?);
+        let (name, text) = (file.display().to_string(), paths::read(file)?);
         let hash =
-            format!("{:016x}", report(&name, &text).map_err(|error| error.to_string())?.hash);
-        Ok(Traced { name, text, hash })
+            format!("{:016x}", run_scenario(&name, &text).map_err(|error| error.to_string())?.hash);
+        Ok(TracedScenario { name, text, hash })
     });
     traced.collect()
 });
 
 /// All scenarios of the gallery.
-pub fn gallery() -> Result<&'static [Traced], String> {
+pub fn gallery() -> Result<&'static [TracedScenario], String> {
     GALLERY.as_deref().map_err(Clone::clone)
 }

@@ -22,8 +22,8 @@ impl Driver {
         format!("http://127.0.0.1:{}", self.port)
     }
 
-    pub(super) fn runs(&mut self) -> bool {
-        self.process.runs()
+    pub(super) fn is_running(&mut self) -> bool {
+        self.process.is_running()
     }
 }
 
@@ -44,7 +44,7 @@ pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
             command.arg(free_port()?.to_string());
         }
         Engine::WebKit => {
-            let (process, display) = open_screen()?;
+            let (process, display) = start_xvfb()?;
             screen = Some(process);
             command.arg(format!("--port={port}"));
             command.env("DISPLAY", display);
@@ -67,7 +67,7 @@ fn free_port() -> Result<u16, String> {
 }
 
 /// Returns the X server and the display it chose.
-fn open_screen() -> Result<(Process, String), String> {
+fn start_xvfb() -> Result<(Process, String), String> {
     let mut command = Command::new("Xvfb");
     command.args(["-displayfd", "1", "-screen", "0", "1600x1200x24", "-nolisten", "tcp"]);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());

@@ -1,8 +1,8 @@
 //! A minimal blocking WebDriver client.
 
+mod deadline;
 mod engine;
 mod key;
-mod patience;
 mod process;
 mod wire;
 
@@ -15,18 +15,18 @@ use serde_json::{Value, json};
 use ureq::Agent;
 use wire::{agent, await_driver, call};
 
-use crate::place;
-use patience::Patience;
+use crate::paths;
+use deadline::ProgressDeadline;
 
 pub use xtask::browser::Engine;
 
-const COMMAND: Duration = Duration::from_secs(180);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Short, because diagnostics are requested from windows that may have hung.
-const LOOK: Duration = Duration::from_secs(20);
+const DIAGNOSTIC_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// URL, load progress and an FNV-1a hash of the DOM.
-const STATE: &str = "let hash = 0x811c9dc5;
+const PAGE_FINGERPRINT: &str = "let hash = 0x811c9dc5;
     for (const letter of document.documentElement?.outerHTML ?? '')
         hash = Math.imul(hash ^ letter.codePointAt(0), 0x01000193);
     const loaded = performance.getEntriesByType('resource').length;
@@ -34,7 +34,7 @@ const STATE: &str = "let hash = 0x811c9dc5;
 
 /// Scrolls an element into view and checks that it stays in place for two frames. Falls back to a
 /// timer if nothing renders.
-const RESTS: &str =
+const IS_STABLE: &str =
     "document.querySelector(arguments[0])?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     const frame = () => new Promise(go => { requestAnimationFrame(go); setTimeout(go, 100); });
     const place = () => {
@@ -46,11 +46,12 @@ const RESTS: &str =
     await frame();
     return before !== undefined && before === place();";
 
-const TO_MIDDLE: &str = "document.querySelector(arguments[0])?.scrollIntoView({ block: 'center' })";
+const SCROLL_TO_CENTER: &str =
+    "document.querySelector(arguments[0])?.scrollIntoView({ block: 'center' })";
 
 /// Records whether the next click reaches an element. Drivers report success even if a layout
 /// shift has moved it away, which is common in WebKit because it has no scroll anchoring.
-const AIM: &str = "const aim = document.querySelector(arguments[0]);
+const TRACK_CLICK: &str = "const aim = document.querySelector(arguments[0]);
     window.pressMissed = aim !== null;
     const id = window.pressId = (window.pressId || 0) + 1;
     const see = event => {
@@ -70,7 +71,7 @@ const AIM: &str = "const aim = document.querySelector(arguments[0]);
         addEventListener(kind, see, { capture: true });";
 
 /// Whether the tracked click missed, after a grace period. False after navigation.
-const MISSED: &str = "for (let turn = 0; turn < 20 && window.pressMissed; turn++)
+const CLICK_MISSED: &str = "for (let turn = 0; turn < 20 && window.pressMissed; turn++)
         await new Promise(go => setTimeout(go, 50));
     // Disarms the listeners.
     window.pressId++;
@@ -95,22 +96,22 @@ impl Window {
     /// Starts the engine and opens one empty window.
     pub fn open(engine: Engine) -> Result<Self, String> {
         let (mut driver, capabilities) = engine::start(engine)?;
-        let agent = agent(COMMAND + Duration::from_secs(20));
+        let agent = agent(COMMAND_TIMEOUT + Duration::from_secs(20));
         let address = driver.address();
-        await_driver(&agent, &address, || driver.runs())?;
-        let wish = json!({ "capabilities": { "alwaysMatch": capabilities } });
-        let answer = call(&agent, "POST", &format!("{address}/session"), &wish)?;
+        await_driver(&agent, &address, || driver.is_running())?;
+        let body = json!({ "capabilities": { "alwaysMatch": capabilities } });
+        let answer = call(&agent, "POST", &format!("{address}/session"), &body)?;
         let id = answer["sessionId"].as_str().ok_or("the driver opened no session")?;
         let session = format!("{address}/session/{id}");
         let window = Self { engine, agent, session, _driver: driver };
-        let limit = COMMAND.as_millis() as u64;
+        let limit = COMMAND_TIMEOUT.as_millis() as u64;
         let limits = json!({ "script": limit, "pageLoad": limit, "implicit": 0 });
         window.post("/timeouts", &limits)?;
         Ok(window)
     }
 
     /// Goes to an address and waits until the document has loaded.
-    pub fn visit(&self, address: &str) -> Result<(), String> {
+    pub fn navigate(&self, address: &str) -> Result<(), String> {
         self.post("/url", &json!({ "url": address })).map(drop)
     }
 
@@ -134,9 +135,9 @@ impl Window {
     /// Runs a function body in the page. Retries on JavaScript errors, as an element may not exist
     /// yet.
     pub fn run(&self, script: &str, arguments: &[Value]) -> Result<Value, String> {
-        let stumbled = |error: &String| error.contains("javascript error");
+        let is_script_error = |error: &String| error.contains("javascript error");
         match self.run_once(script, arguments) {
-            Err(error) if stumbled(&error) => {
+            Err(error) if is_script_error(&error) => {
                 self.wait("a script to run through", || self.run_once(script, arguments).map(Some))
             }
             answer => answer,
@@ -163,33 +164,37 @@ impl Window {
     }
 
     /// All elements that a CSS selector names, at this moment.
-    pub fn all(&self, selector: &str) -> Result<Vec<Element>, String> {
-        let wish = json!({ "using": "css selector", "value": selector });
-        let found = self.post("/elements", &wish)?;
+    pub fn find_all(&self, selector: &str) -> Result<Vec<Element>, String> {
+        let body = json!({ "using": "css selector", "value": selector });
+        let found = self.post("/elements", &body)?;
         let ids = found.as_array().into_iter().flatten().filter_map(|item| item[ELEMENT].as_str());
         Ok(ids.map(|id| Element(id.to_owned())).collect())
     }
 
     /// Waits for the first element that a CSS selector names.
     pub fn find(&self, selector: &str) -> Result<Element, String> {
-        self.wait(&format!("an element {selector}"), || Ok(self.all(selector)?.into_iter().next()))
+        self.wait(&format!("an element {selector}"), || {
+            Ok(self.find_all(selector)?.into_iter().next())
+        })
     }
 
     /// Clicks on the first element that a CSS selector names.
     pub fn click(&self, selector: &str) -> Result<(), String> {
         self.wait(&format!("a click on {selector}"), || {
-            let Some(Element(id)) = self.all(selector)?.into_iter().next() else { return Ok(None) };
+            let Some(Element(id)) = self.find_all(selector)?.into_iter().next() else {
+                return Ok(None);
+            };
             // Drivers locate first and click later, so they silently miss a moving element.
-            if !self.run_async(RESTS, &[selector.into()]).is_ok_and(|rests| rests == true) {
+            if !self.run_async(IS_STABLE, &[selector.into()]).is_ok_and(|stable| stable == true) {
                 return Ok(None);
             }
-            self.run_once(AIM, &[selector.into()])?;
+            self.run_once(TRACK_CLICK, &[selector.into()])?;
             if self.post(&format!("/element/{id}/click"), &json!({})).is_err() {
                 // The element may be obscured; centre it and retry.
-                self.run_once(TO_MIDDLE, &[selector.into()])?;
+                self.run_once(SCROLL_TO_CENTER, &[selector.into()])?;
                 return Ok(None);
             }
-            let missed = self.run_async(MISSED, &[]).is_ok_and(|missed| missed == true);
+            let missed = self.run_async(CLICK_MISSED, &[]).is_ok_and(|missed| missed == true);
             Ok((!missed).then_some(()))
         })?;
         Ok(())
@@ -269,27 +274,27 @@ impl Window {
     pub fn wait<T>(
         &self,
         what: &str,
-        mut ask: impl FnMut() -> Result<Option<T>, String>,
+        mut poll: impl FnMut() -> Result<Option<T>, String>,
     ) -> Result<T, String> {
-        let mut patience = Patience::new(Instant::now());
-        let mut problem = String::new();
+        let mut deadline = ProgressDeadline::new(Instant::now());
+        let mut last_error = String::new();
         loop {
-            match ask() {
+            match poll() {
                 Ok(Some(answer)) => return Ok(answer),
-                Ok(None) => problem.clear(),
-                Err(error) => problem = format!(" ({error})"),
+                Ok(None) => last_error.clear(),
+                Err(error) => last_error = format!(" ({error})"),
             }
-            if let Some(why) = patience.ends(Instant::now(), || self.state()) {
-                return Err(format!("waited in vain for {what}{problem}: {why}"));
+            if let Some(why) = deadline.check_expired(Instant::now(), || self.fingerprint()) {
+                return Err(format!("waited in vain for {what}{last_error}: {why}"));
             }
             std::thread::sleep(Duration::from_millis(60));
         }
     }
 
     /// Changes whenever the page does. `None` if the page is unresponsive.
-    fn state(&self) -> Option<String> {
-        let state = self.run_once(STATE, &[]).ok()?;
-        state.as_str().map(str::to_owned)
+    fn fingerprint(&self) -> Option<String> {
+        let fingerprint = self.run_once(PAGE_FINGERPRINT, &[]).ok()?;
+        fingerprint.as_str().map(str::to_owned)
     }
 
     /// Waits until a JavaScript expression holds.
@@ -298,26 +303,31 @@ impl Window {
         self.wait(expression, || Ok((self.run_once(&script, &[])? == true).then_some(())))
     }
 
-    pub fn picture(&self, file: &Path) -> Result<(), String> {
+    pub fn screenshot(&self, file: &Path) -> Result<(), String> {
         if self.engine == Engine::WebKit {
             // WebKit's driver waits for the next paint, which never comes on an idle page.
             let script = "document.body.animate({ opacity: [1, 0.99] }, 3000)";
-            self.look("POST", "/execute/sync", &json!({ "script": script, "args": [] }))?;
+            self.diagnostic_call(
+                "POST",
+                "/execute/sync",
+                &json!({ "script": script, "args": [] }),
+            )?;
         }
-        let answer = self.look("GET", "/screenshot", &Value::Null)?;
-        place::write(file, decoded(&answer)?)
+        let answer = self.diagnostic_call("GET", "/screenshot", &Value::Null)?;
+        paths::write(file, decode_base64(&answer)?)
     }
 
     /// Prints to PDF. Not supported by every driver.
     pub fn print(&self) -> Result<Vec<u8>, String> {
         let answer = self.post("/print", &json!({}))?;
-        decoded(&answer)
+        decode_base64(&answer)
     }
 
     /// Console messages (Chromium only).
     pub fn console(&self) -> Vec<String> {
-        let log =
-            self.look("POST", "/se/log", &json!({ "type": "browser" })).unwrap_or(Value::Null);
+        let log = self
+            .diagnostic_call("POST", "/se/log", &json!({ "type": "browser" }))
+            .unwrap_or(Value::Null);
         let entries = log.as_array().into_iter().flatten();
         let line = |entry: &Value| {
             let word = |name: &str| entry[name].as_str().unwrap_or_default().to_owned();
@@ -333,19 +343,19 @@ impl Window {
 
     /// False if the page runs timers but renders no frame in time, which means that the browser hung.
     #[must_use]
-    pub fn draws(&self, within: Duration) -> bool {
+    pub fn is_rendering(&self, within: Duration) -> bool {
         let script = "const [within, done] = arguments;
              requestAnimationFrame(() => done('drawn'));
              setTimeout(() => done('stopped'), within);";
         let body = json!({ "script": script, "args": [within.as_millis() as u64] });
-        match self.look("POST", "/execute/async", &body) {
+        match self.diagnostic_call("POST", "/execute/async", &body) {
             Ok(answer) => answer == "drawn",
             Err(_) => true,
         }
     }
 
-    fn look(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
-        call(&agent(LOOK), method, &format!("{}{path}", self.session), body)
+    fn diagnostic_call(&self, method: &str, path: &str, body: &Value) -> Result<Value, String> {
+        call(&agent(DIAGNOSTIC_TIMEOUT), method, &format!("{}{path}", self.session), body)
     }
 
     fn get(&self, path: &str) -> Result<Value, String> {
@@ -364,7 +374,7 @@ impl Drop for Window {
     }
 }
 
-fn decoded(answer: &Value) -> Result<Vec<u8>, String> {
+fn decode_base64(answer: &Value) -> Result<Vec<u8>, String> {
     let text = answer.as_str().ok_or("the browser sent no picture")?;
     BASE64_STANDARD.decode(text).map_err(|error| format!("what the browser sent: {error}"))
 }

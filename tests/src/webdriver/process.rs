@@ -15,7 +15,7 @@ impl Process {
         quiet.spawn().map(Self).map_err(|error| format!("{}: {error}", program.display()))
     }
 
-    pub(super) fn runs(&mut self) -> bool {
+    pub(super) fn is_running(&mut self) -> bool {
         matches!(self.0.try_wait(), Ok(None))
     }
 }
@@ -23,11 +23,11 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         // SIGTERM lets a driver close its browser.
-        let mut polite = Command::new("kill");
-        drop(polite.arg(self.0.id().to_string()).stderr(Stdio::null()).status());
-        let asked = Instant::now();
-        while asked.elapsed() < Duration::from_secs(3) {
-            if !self.runs() {
+        let mut sigterm = Command::new("kill");
+        drop(sigterm.arg(self.0.id().to_string()).stderr(Stdio::null()).status());
+        let signalled = Instant::now();
+        while signalled.elapsed() < Duration::from_secs(3) {
+            if !self.is_running() {
                 return;
             }
             std::thread::sleep(Duration::from_millis(20));

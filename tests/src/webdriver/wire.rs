@@ -5,22 +5,22 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use ureq::Agent;
 
-const START: Duration = Duration::from_secs(120);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// An HTTP client that ignores proxy settings.
-pub(super) fn agent(patience: Duration) -> Agent {
+pub(super) fn agent(timeout: Duration) -> Agent {
     let config = Agent::config_builder().http_status_as_error(false).proxy(None);
-    config.timeout_global(Some(patience)).build().into()
+    config.timeout_global(Some(timeout)).build().into()
 }
 
 /// Waits until a driver that has just been started answers, as long as it runs.
 pub(super) fn await_driver(
     agent: &Agent,
     address: &str,
-    mut runs: impl FnMut() -> bool,
+    mut is_running: impl FnMut() -> bool,
 ) -> Result<(), String> {
     let started = Instant::now();
-    while runs() && started.elapsed() < START {
+    while is_running() && started.elapsed() < STARTUP_TIMEOUT {
         if call(agent, "GET", &format!("{address}/status"), &Value::Null).is_ok() {
             return Ok(());
         }
@@ -35,19 +35,19 @@ pub(super) fn call(
     address: &str,
     body: &Value,
 ) -> Result<Value, String> {
-    let answer = match method {
+    let response = match method {
         "GET" => agent.get(address).call(),
         "DELETE" => agent.delete(address).call(),
         _ => agent.post(address).send_json(body),
     };
-    let mut answer = answer.map_err(|error| format!("{method} {address}: {error}"))?;
-    let mut limited = answer.body_mut().with_config().limit(64 << 20).reader();
+    let mut response = response.map_err(|error| format!("{method} {address}: {error}"))?;
+    let mut limited = response.body_mut().with_config().limit(64 << 20).reader();
     let value: Value = serde_json::from_reader(&mut limited)
         .map_err(|error| format!("{method} {address}: {error}"))?;
-    if answer.status().is_success() {
+    if response.status().is_success() {
         return Ok(value["value"].clone());
     }
     let problem = &value["value"];
-    let word = |name: &str| problem[name].as_str().unwrap_or_default();
-    Err(format!("{}: {}", word("error"), word("message").lines().next().unwrap_or_default()))
+    let field = |name: &str| problem[name].as_str().unwrap_or_default();
+    Err(format!("{}: {}", field("error"), field("message").lines().next().unwrap_or_default()))
 }

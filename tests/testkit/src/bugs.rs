@@ -8,7 +8,7 @@ use std::path::Path;
 
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::session::Session;
-use shardlab_runtime::session::shrink::Shrink;
+use shardlab_runtime::session::shrink::Shrinker;
 
 use crate::files::{self, ScenarioFile};
 use crate::{assert_holds, open, run_headless, scale};
@@ -73,10 +73,10 @@ pub fn assert_shrinks(labs: Registry, scenario: &str, max_statements: usize) {
     let violation = |text: &str| {
         first_violation(labs, text).unwrap_or_else(|| panic!("nothing fails in\n{text}"))
     };
-    let mut shrink = Shrink::new(labs, scenario, &violation(scenario));
-    let before = shrink.left();
+    let mut shrink = Shrinker::new(labs, scenario, &violation(scenario));
+    let before = shrink.remaining_statements();
     while !shrink.step() {}
-    let (after, text) = (shrink.left(), shrink.text());
+    let (after, text) = (shrink.remaining_statements(), shrink.text());
     assert!(after <= max_statements && after < before, "{before} to {after} statements:\n{text}");
     violation(&text);
 }

@@ -7,7 +7,7 @@ pub mod bugs;
 pub mod files;
 
 use shardlab_runtime::lab::Registry;
-use shardlab_runtime::session::{EventFact, Session};
+use shardlab_runtime::session::{EventView, Session};
 pub use shardlab_test_scale::{self as scale, report_skipped};
 
 /// Opens a scenario, which may have warnings but no errors.
@@ -18,7 +18,7 @@ pub fn open(labs: Registry, scenario: &str) -> Session {
     }
     let session = Session::open(labs, scenario);
     let diagnostics = session.diagnostics();
-    assert!(diagnostics.iter().all(|it| it.mild), "{diagnostics:?}\n{scenario}");
+    assert!(diagnostics.iter().all(|it| it.is_warning), "{diagnostics:?}\n{scenario}");
     session
 }
 
@@ -34,7 +34,7 @@ pub fn run(labs: Registry, scenario: &str) -> Session {
 #[track_caller]
 pub fn run_headless(labs: Registry, scenario: &str) -> Session {
     let mut session = open(labs, scenario);
-    session.run_through();
+    session.run_to_end();
     session
 }
 
@@ -55,7 +55,7 @@ pub fn run_strict(labs: Registry, scenario: &str) -> Session {
 }
 
 /// The whole trace.
-pub fn events(session: &Session) -> Vec<EventFact> {
+pub fn events(session: &Session) -> Vec<EventView> {
     session.events(0, session.event_count())
 }
 

@@ -1,22 +1,22 @@
 //! Node state for the UI.
 
 use super::Process;
-use super::machine::{Config, Held};
+use super::machine::{Config, TokenState};
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 
-fn shown(has: bool) -> String {
-    String::from(if has { "the token" } else { "nothing" })
+fn describe_token(has_token: bool) -> String {
+    String::from(if has_token { "the token" } else { "nothing" })
 }
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
-    Vec::from([(String::from("Has"), shown(process.has_token()))])
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+    Vec::from([(String::from("Has"), describe_token(process.has_token()))])
 }
 
 #[must_use]
-pub fn on_disk(_: &Config, held: &Held) -> Option<String> {
-    Some(shown(held.has))
+pub fn describe_disk(_: &Config, state: &TokenState) -> Option<String> {
+    Some(describe_token(state.has_token))
 }

@@ -12,17 +12,17 @@ extern crate alloc;
 
 pub mod bugs;
 pub mod build;
+pub mod display;
 pub mod fact;
-pub mod law;
+pub mod invariants;
+pub mod keywords;
 pub mod machine;
-pub mod measure;
 pub mod message;
+pub mod metrics;
 pub mod spec;
-pub mod tell;
-pub mod words;
 
 pub use machine::Process;
-pub use message::{Message, Note, Request, Timer};
+pub use message::{Message, Request, Timer, TokenEvent};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -32,24 +32,24 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = TokenEvent;
+    type Metrics = metrics::TokenMetrics;
+    type Monitor = invariants::TokenMonitor;
+    type Invariant = invariants::TokenInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
-        message: tell::message,
+        state: fact::state_fields,
+        disk: fact::describe_disk,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::class,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::timeline_marker,
     };
 }

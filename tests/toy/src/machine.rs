@@ -1,114 +1,114 @@
 //! The state machine of a token ring node.
 
-use super::{Message, Note, Request, Timer};
-use shardlab_base::machine::{Input, Machine, Turn};
-use shardlab_base::{NodeId, Rng, Span};
-use shardlab_runtime::client::{Noted, Reply};
-use shardlab_runtime::lab::{Errand, Reads};
+use super::{Message, Request, Timer, TokenEvent};
+use shardlab_base::machine::{Context, Input, Machine};
+use shardlab_base::{Duration, NodeId, Rng};
+use shardlab_runtime::client::{NodeEvent, Reply};
+use shardlab_runtime::lab::{MessageRole, ReadAttribution};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
-    pub next: NodeId,
-    pub every: Span,
-    pub first: bool,
+    pub successor: NodeId,
+    pub hold_time: Duration,
+    pub starts_with_token: bool,
     /// Enables the planted bug `DoubleToken`.
-    pub doubles: bool,
+    pub duplicates_token: bool,
 }
 
 /// Node state, persisted in a single atomic write.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Held {
+pub struct TokenState {
     /// Sequence number of the last pass accepted.
-    pub last: u64,
-    pub has: bool,
+    pub last_seq: u64,
+    pub has_token: bool,
     /// Set once the node has held the token or was wiped, so that a restart creates no new token.
-    pub ran: bool,
+    pub initialized: bool,
 }
 
 #[derive(Clone, Debug)]
 pub struct Process {
     config: Config,
-    held: Held,
+    state: TokenState,
 }
 
 impl Process {
     #[must_use]
     pub fn has_token(&self) -> bool {
-        self.held.has
+        self.state.has_token
     }
 
-    fn take(&mut self, number: u64, turn: &mut Turn<'_, Self>) {
-        self.held = Held { last: number, has: true, ran: true };
-        turn.arm(Timer::Pass, self.config.every);
-        turn.save(self.held);
-        turn.note(Note::Took(number));
+    fn acquire(&mut self, seq: u64, ctx: &mut Context<'_, Self>) {
+        self.state = TokenState { last_seq: seq, has_token: true, initialized: true };
+        ctx.set_timer(Timer::Pass, self.config.hold_time);
+        ctx.persist(self.state);
+        ctx.trace(TokenEvent::Acquired(seq));
     }
 
-    fn pass(&mut self, turn: &mut Turn<'_, Self>) {
-        match self.config.doubles {
-            true => turn.arm(Timer::Pass, self.config.every),
-            false => self.held.has = false,
+    fn pass(&mut self, ctx: &mut Context<'_, Self>) {
+        match self.config.duplicates_token {
+            true => ctx.set_timer(Timer::Pass, self.config.hold_time),
+            false => self.state.has_token = false,
         }
-        turn.save(self.held);
-        turn.note(Note::Passed(self.config.next));
-        turn.send(self.config.next, Message::Token(self.held.last + 1));
+        ctx.persist(self.state);
+        ctx.trace(TokenEvent::Passed(self.config.successor));
+        ctx.send(self.config.successor, Message::Token(self.state.last_seq + 1));
     }
 }
 
 impl Machine for Process {
     type Config = Config;
-    type Durable = Held;
-    type Write = Held;
+    type Durable = TokenState;
+    type Write = TokenState;
     type Message = Message;
     type Timer = Timer;
     type Request = Request;
     type Reply = Reply;
-    type Note = Noted<Note>;
+    type TraceEvent = NodeEvent<TokenEvent>;
 
-    fn boot(config: &Config, held: &Held, turn: &mut Turn<'_, Self>) -> Self {
-        let mut node = Self { config: *config, held: *held };
-        if held.has {
-            turn.arm(Timer::Pass, config.every);
-        } else if config.first && !held.ran {
-            node.take(1, turn);
+    fn boot(config: &Config, state: &TokenState, ctx: &mut Context<'_, Self>) -> Self {
+        let mut node = Self { config: *config, state: *state };
+        if state.has_token {
+            ctx.set_timer(Timer::Pass, config.hold_time);
+        } else if config.starts_with_token && !state.initialized {
+            node.acquire(1, ctx);
         }
         node
     }
 
-    fn settle(durable: &mut Held, write: Held) {
+    fn apply_write(durable: &mut TokenState, write: TokenState) {
         *durable = write;
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match input {
-            Input::Message { message: Message::Token(number), .. } if number > self.held.last => {
-                self.take(number, turn);
+            Input::Message { message: Message::Token(seq), .. } if seq > self.state.last_seq => {
+                self.acquire(seq, ctx);
             }
             // Duplicate delivery.
             Input::Message { .. } => {}
-            Input::Timer(Timer::Pass) => self.pass(turn),
-            Input::Request { request: Request::Hold(span), .. } => {
-                if self.held.has {
-                    turn.arm(Timer::Pass, span);
+            Input::Timer(Timer::Pass) => self.pass(ctx),
+            Input::Request { request: Request::Hold(duration), .. } => {
+                if self.state.has_token {
+                    ctx.set_timer(Timer::Pass, duration);
                 }
             }
-            Input::WriteFailed(_) => turn.halt(),
+            Input::WriteFailed(_) => ctx.halt(),
         }
     }
 
-    fn tear(_: Held, _: &mut Rng) -> Option<Held> {
+    fn tear_write(_: TokenState, _: &mut Rng) -> Option<TokenState> {
         None
     }
 
-    fn wiped_disk(_: &Self::Config) -> Held {
-        Held { ran: true, ..Held::default() }
+    fn wiped_disk(_: &Self::Config) -> TokenState {
+        TokenState { initialized: true, ..TokenState::default() }
     }
 
-    fn corrupt(_: &mut Held, _: &mut Rng) -> bool {
+    fn corrupt(_: &mut TokenState, _: &mut Rng) -> bool {
         false
     }
 
-    fn disk_bytes(_: &Held) -> u64 {
+    fn disk_bytes(_: &TokenState) -> u64 {
         16
     }
 
@@ -116,15 +116,15 @@ impl Machine for Process {
         16
     }
 
-    fn write_bytes(_: &Held) -> u64 {
+    fn write_bytes(_: &TokenState) -> u64 {
         16
     }
 }
 
-impl Reads<Note> for Process {
-    fn errand(message: &Message) -> Errand {
+impl ReadAttribution<TokenEvent> for Process {
+    fn message_role(message: &Message) -> MessageRole {
         match message {
-            Message::Token(_) => Errand::Other,
+            Message::Token(_) => MessageRole::Other,
         }
     }
 }

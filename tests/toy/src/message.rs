@@ -1,7 +1,7 @@
 //! Messages, requests, timers and trace events of the token ring.
 
 use shardlab_base::hash::tagged;
-use shardlab_base::{Form, NodeId, Span};
+use shardlab_base::{Duration, MessageClass, NodeId};
 
 #[derive(Clone, Debug)]
 pub enum Message {
@@ -21,9 +21,9 @@ impl Message {
 
     /// Determines how the UI draws the message.
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn class(&self) -> MessageClass {
         match self {
-            Self::Token(_) => Form::Data,
+            Self::Token(_) => MessageClass::Data,
         }
     }
 }
@@ -32,7 +32,7 @@ impl Message {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// If the node holds the token, it keeps it for this long from now.
-    Hold(Span),
+    Hold(Duration),
 }
 
 tagged!(Request { 0 Hold(a) });
@@ -45,11 +45,11 @@ pub enum Timer {
 }
 
 #[derive(Clone, Debug)]
-pub enum Note {
+pub enum TokenEvent {
     /// The node accepted the pass with this sequence number.
-    Took(u64),
+    Acquired(u64),
     /// The token was sent to this node.
     Passed(NodeId),
 }
 
-tagged!(Note { 0 Took(a), 1 Passed(a) });
+tagged!(TokenEvent { 0 Acquired(a), 1 Passed(a) });

@@ -3,7 +3,7 @@
 use shardlab::lab::Registry;
 use shardlab::labs::{ids, quorum, raft, ring};
 use shardlab::scenario::complete;
-use shardlab::session::{EventFact, Ground, Session, book_on};
+use shardlab::session::{EventView, Session, VerdictBasis, search_reference};
 
 static LABS: Registry =
     Registry::new(&[&shardlab_lab_toy::LAB, &ring::LAB, &raft::LAB, &quorum::LAB, &ids::LAB]);
@@ -13,11 +13,11 @@ const THREE_NODES: &str = "seed 7\ntoy a: 3 nodes, every 100ms\nend 1s\nexpect o
 fn run(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
     assert_eq!(session.diagnostics(), [], "{text}");
-    session.run_through();
+    session.run_to_end();
     session
 }
 
-fn events(session: &Session, kind: &str) -> Vec<EventFact> {
+fn events(session: &Session, kind: &str) -> Vec<EventView> {
     let mut events = session.events(0, session.event_count());
     events.retain(|event| event.kind == kind);
     events
@@ -25,7 +25,7 @@ fn events(session: &Session, kind: &str) -> Vec<EventFact> {
 
 #[test]
 fn keywords_are_completed() {
-    for (typed, word) in [
+    for (typed, keyword) in [
         ("to", "toy"),
         ("toy a: 3 nodes, ev", "every"),
         ("bug double", "double-token"),
@@ -34,14 +34,14 @@ fn keywords_are_completed() {
         ("toy 3 nodes\nexpect one-", "one-token"),
         ("toy 3 nodes\nexpect pass", "passes"),
     ] {
-        let offered = complete(LABS, typed, typed.len() as u32);
-        assert!(offered.iter().any(|it| it.word == word), "{typed}: {offered:?}");
+        let completions = complete(LABS, typed, typed.len() as u32);
+        assert!(completions.iter().any(|it| it.word == keyword), "{typed}: {completions:?}");
     }
 }
 
 #[test]
 fn keywords_are_in_the_reference_with_valid_examples() {
-    for (word, title) in [
+    for (keyword, title) in [
         ("toy", "Clusters"),
         ("double-token", "Known mistakes"),
         ("passed", "What `when` waits for"),
@@ -49,10 +49,11 @@ fn keywords_are_in_the_reference_with_valid_examples() {
         ("one-token", "Laws"),
         ("passes", "Measures"),
     ] {
-        let chapter = book_on(LABS, word).into_iter().find(|it| it.title == title).expect(title);
-        let entry = chapter.entries.iter().find(|it| it.word == word).expect(word);
-        assert!(!entry.meaning.is_empty());
-        let cluster = if word == "toy" { "" } else { "toy a: 3 nodes, every 100ms\n" };
+        let section =
+            search_reference(LABS, keyword).into_iter().find(|it| it.title == title).expect(title);
+        let entry = section.entries.iter().find(|it| it.keyword == keyword).expect(keyword);
+        assert!(!entry.description.is_empty());
+        let cluster = if keyword == "toy" { "" } else { "toy a: 3 nodes, every 100ms\n" };
         run(&format!("{cluster}{}\nend 1s", entry.line));
     }
 }
@@ -60,9 +61,9 @@ fn keywords_are_in_the_reference_with_valid_examples() {
 #[test]
 fn printing_round_trips() {
     let first = run("toy   a: 3   nodes,every 100 ms\nend 1s");
-    assert_eq!(first.printed().trim_end(), "toy      a: 3 nodes, every 100 ms\nend      1s");
-    let second = run(&first.printed());
-    assert_eq!((first.printed(), first.hash()), (second.printed(), second.hash()));
+    assert_eq!(first.canonical_text().trim_end(), "toy      a: 3 nodes, every 100 ms\nend      1s");
+    let second = run(&first.canonical_text());
+    assert_eq!((first.canonical_text(), first.hash()), (second.canonical_text(), second.hash()));
 }
 
 #[test]
@@ -77,8 +78,11 @@ fn invalid_statements_are_reported() {
         ("toy 3 nodes\nat 1s hold n2 x", "how long"),
         ("ring 3 nodes\nat 1s hold n2 1s", "understand this"),
     ] {
-        let problems = Session::open(LABS, text).diagnostics();
-        assert!(problems.iter().any(|it| it.message.contains(expected)), "{text}: {problems:?}");
+        let diagnostics = Session::open(LABS, text).diagnostics();
+        assert!(
+            diagnostics.iter().any(|it| it.message.contains(expected)),
+            "{text}: {diagnostics:?}"
+        );
     }
 }
 
@@ -87,12 +91,12 @@ fn events_metrics_and_node_state_are_reported() {
     let session = run(THREE_NODES);
     assert_eq!(session.hash(), run(THREE_NODES).hash());
     let passes = events(&session, "passed");
-    assert_eq!((&*passes[0].place, &*passes[0].text), ("n1", "hands the token to n2"));
-    assert_eq!((&*passes[1].place, &*passes[1].text), ("n2", "hands the token to n3"));
+    assert_eq!((&*passes[0].node_name, &*passes[0].text), ("n1", "hands the token to n2"));
+    assert_eq!((&*passes[1].node_name, &*passes[1].text), ("n2", "hands the token to n3"));
     assert!(events(&session, "sent").iter().any(|it| it.text.contains("token")));
     assert!((5..=9).contains(&passes.len()), "a pass takes a little over 100 ms");
     let count = passes.len().to_string();
-    assert!(session.final_metrics().iter().any(|it| it.name == "passes" && it.shown == count));
+    assert!(session.final_metrics().iter().any(|it| it.name == "passes" && it.formatted == count));
     let nodes = session.snapshot().nodes;
     assert!(nodes[0].state.contains(&("Has".into(), "the token".into())));
     assert!(nodes[1].state.contains(&("Has".into(), "nothing".into())));
@@ -101,7 +105,7 @@ fn events_metrics_and_node_state_are_reported() {
 #[test]
 fn invariant_holds_only_when_exercised() {
     let verdict = &run(THREE_NODES).verdicts()[0];
-    assert_eq!((verdict.holds, verdict.ground), (Some(true), Ground::Measured));
+    assert_eq!((verdict.holds, verdict.basis), (Some(true), VerdictBasis::Measured));
     assert_eq!(verdict.measured, "1 at once");
     let verdict = &run(&THREE_NODES.replace("1s", "50ms")).verdicts()[0];
     assert_eq!(verdict.holds, Some(false));
@@ -112,7 +116,7 @@ fn invariant_holds_only_when_exercised() {
 fn planted_bug_is_caught() {
     let session = run(&format!("bug double-token\n{THREE_NODES}"));
     let verdict = &session.verdicts()[0];
-    assert_eq!((verdict.holds, verdict.ground), (Some(false), Ground::Measured));
+    assert_eq!((verdict.holds, verdict.basis), (Some(false), VerdictBasis::Measured));
     assert_ne!(verdict.measured, "1 at once");
     assert_eq!(session.events(verdict.evidence[0], 1)[0].kind, "took");
 }
@@ -124,7 +128,7 @@ fn faults_never_duplicate_the_token() {
     for (seed, faults) in (0..10).flat_map(|seed| [(seed, crashes), (seed, duplicates)]) {
         let text = format!("seed {seed}\ntoy a: 4 nodes, every 20ms\nexpect one-token\n{faults}");
         let verdict = &run(&text).verdicts()[0];
-        assert_eq!((verdict.holds, verdict.ground), (Some(true), Ground::Measured), "{text}");
+        assert_eq!((verdict.holds, verdict.basis), (Some(true), VerdictBasis::Measured), "{text}");
     }
 }
 
@@ -151,7 +155,7 @@ fn trace_hashes_do_not_depend_on_the_registry() {
         "ids a: ulid, 2 nodes, 100/s each, 100 ids\nend 3s",
     ] {
         let mut session = Session::open(shardlab::LABS, text);
-        session.run_through();
+        session.run_to_end();
         assert_eq!(run(text).hash(), session.hash(), "{text}");
     }
 }

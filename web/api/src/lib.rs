@@ -10,11 +10,11 @@ use wasm_bindgen::prelude::*;
 
 use report::{Parsed, Report, SeedReport};
 
-const SEEDS_MAX: u32 = 100_000;
+const MAX_SWEEP_SEEDS: u32 = 100_000;
 
-fn complete(labs: Registry, text: &str) -> Session {
+fn run_to_end(labs: Registry, text: &str) -> Session {
     let mut session = Session::open(labs, text);
-    session.run_through();
+    session.run_to_end();
     session
 }
 
@@ -28,10 +28,10 @@ pub fn to_js<T: Serialize>(value: &T) -> Result<JsValue, JsValue> {
 }
 
 /// JavaScript may pass any value; a non-string must throw rather than trap.
-fn words(text: &JsValue) -> Result<String, JsValue> {
-    let refuse =
+fn require_string(text: &JsValue) -> Result<String, JsValue> {
+    let type_error =
         || TypeError::new("A scenario is a text: a string, such as \"ring 4 nodes\".").into();
-    text.as_string().ok_or_else(refuse)
+    text.as_string().ok_or_else(type_error)
 }
 
 /// Runs a scenario to completion and returns its report.
@@ -39,7 +39,7 @@ fn words(text: &JsValue) -> Result<String, JsValue> {
 /// # Errors
 /// If `text` is not a string or serialization fails.
 pub fn run(labs: Registry, text: &JsValue) -> Result<JsValue, JsValue> {
-    to_js(&Report::of(&complete(labs, &words(text)?)))
+    to_js(&Report::of(&run_to_end(labs, &require_string(text)?)))
 }
 
 /// Parses a scenario and returns its metadata and diagnostics.
@@ -47,7 +47,7 @@ pub fn run(labs: Registry, text: &JsValue) -> Result<JsValue, JsValue> {
 /// # Errors
 /// If `text` is not a string or serialization fails.
 pub fn parse(labs: Registry, text: &JsValue) -> Result<JsValue, JsValue> {
-    to_js(&Parsed::of(&Session::open(labs, &words(text)?)))
+    to_js(&Parsed::of(&Session::open(labs, &require_string(text)?)))
 }
 
 /// Runs a scenario with each seed in `from..to`.
@@ -55,16 +55,17 @@ pub fn parse(labs: Registry, text: &JsValue) -> Result<JsValue, JsValue> {
 /// # Errors
 /// If `text` is not a string, the range is invalid or serialization fails.
 pub fn sweep(labs: Registry, text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
-    let text = words(text)?;
+    let text = require_string(text)?;
     let is_seed =
         |number: f64| number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(&number);
-    if !is_seed(from) || !is_seed(to) || to < from || to - from > f64::from(SEEDS_MAX) {
-        let told =
-            format!("Seeds are whole numbers from one up to another, at most {SEEDS_MAX} of them.");
-        return Err(RangeError::new(&told).into());
+    if !is_seed(from) || !is_seed(to) || to < from || to - from > f64::from(MAX_SWEEP_SEEDS) {
+        let message = format!(
+            "Seeds are whole numbers from one up to another, at most {MAX_SWEEP_SEEDS} of them."
+        );
+        return Err(RangeError::new(&message).into());
     }
     let reports: Vec<SeedReport> = (from as u64..to as u64)
-        .map(|seed| SeedReport::of(seed, &complete(labs, &with_seed(&text, seed))))
+        .map(|seed| SeedReport::of(seed, &run_to_end(labs, &with_seed(&text, seed))))
         .collect();
     to_js(&reports)
 }

@@ -79,25 +79,25 @@ pub struct SeedReport {
 }
 
 fn diagnostics(session: &Session) -> Vec<Diagnostic> {
-    plain(session.diagnostics())
+    convert_diagnostics(session.diagnostics())
 }
 
-fn plain(found: Vec<session::Diagnostic>) -> Vec<Diagnostic> {
+fn convert_diagnostics(found: Vec<session::Diagnostic>) -> Vec<Diagnostic> {
     found
         .into_iter()
-        .map(|one| Diagnostic {
-            line: one.line,
-            start: one.start,
-            end: one.end,
-            message: one.message,
-            suggestion: one.suggestion,
-            mild: one.mild,
+        .map(|item| Diagnostic {
+            line: item.line,
+            start: item.start,
+            end: item.end,
+            message: item.message,
+            suggestion: item.suggestion,
+            mild: item.is_warning,
         })
         .collect()
 }
 
 fn truncated(session: &Session) -> Option<String> {
-    session.truncated().map(|truncated| truncated.words())
+    session.truncated().map(|truncated| truncated.message())
 }
 
 fn hash(session: &Session) -> String {
@@ -118,27 +118,27 @@ impl Report {
             hash: hash(session),
             verdicts: verdicts
                 .into_iter()
-                .map(|one| Verdict {
-                    untested: one.is_untested(),
-                    text: one.text,
-                    holds: one.holds,
-                    measured: one.measured,
-                    reason: one.reason,
-                    at_us: one.at.map(|at| at.0),
+                .map(|item| Verdict {
+                    untested: item.is_untested(),
+                    text: item.text,
+                    holds: item.holds,
+                    measured: item.measured,
+                    reason: item.reason,
+                    at_us: item.at.map(|at| at.0),
                 })
                 .collect(),
             metrics: session
                 .final_metrics()
                 .into_iter()
-                .map(|one| Metric {
-                    name: one.name,
-                    shown: one.shown,
-                    value: one.value,
-                    meaning: one.meaning,
+                .map(|item| Metric {
+                    name: item.name,
+                    shown: item.formatted,
+                    value: item.value,
+                    meaning: item.description,
                 })
                 .collect(),
             diagnostics: diagnostics(session),
-            remarks: plain(session.remarks()),
+            remarks: convert_diagnostics(session.runtime_warnings()),
         }
     }
 }
@@ -149,7 +149,7 @@ impl Parsed {
         Self {
             title: session.title(),
             summary: session.summary(),
-            printed: session.printed(),
+            printed: session.canonical_text(),
             diagnostics: diagnostics(session),
             link: session.link(),
         }

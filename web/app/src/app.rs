@@ -11,14 +11,14 @@ use leptos::ev;
 use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
 use leptos_use_interval_fn::use_interval_fn;
-use shardlab_runtime::session::{Session, text_of};
+use shardlab_runtime::session::{Session, decode_link};
 use shardlab_ui::lab::{Labs, use_labs};
-use shardlab_ui::player::run::wall;
+use shardlab_ui::player::playback::wall_clock_ms;
 use shardlab_ui::player::{Player, StageMode};
-use shardlab_ui::url::{self, Address};
-use shardlab_ui::widgets::notice::{Notice, Tone};
+use shardlab_ui::url::{self, UrlState};
+use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
-use crate::pages::choose::Choose;
+use crate::pages::advisor::ShardKeyAdvisor;
 use crate::pages::gallery::Gallery;
 use crate::pages::lab::{self, Lab};
 use crate::pages::scenarios;
@@ -41,10 +41,10 @@ enum Route {
 }
 
 impl Route {
-    fn of(address: &Address) -> Self {
+    fn of(address: &UrlState) -> Self {
         match address.link.as_str() {
             "" => Self::Start,
-            url::CHOOSE => Self::ChooseKey,
+            url::CHOOSE_KEY_ROUTE => Self::ChooseKey,
             _ => Self::Lab,
         }
     }
@@ -64,12 +64,12 @@ pub fn App(
     provide_context(start_page_labs);
     provide_context(OpenHistoryImport(RwSignal::new(false)));
     // Changes only when the user navigates: history calls do not fire `hashchange`.
-    let (address, set_address) = signal(url::present());
+    let (address, set_address) = signal(url::current());
     let route = Memo::new(move |_| address.with(Route::of));
     let search = RwSignal::new(String::new());
     let gallery_scroll = StoredValue::new(None::<f64>);
     let _ = use_event_listener(window(), ev::hashchange, move |_| {
-        let next = url::present();
+        let next = url::current();
         match (route.get_untracked(), Route::of(&next)) {
             (Route::Start, _) => gallery_scroll.set_value(window().scroll_y().ok()),
             (Route::Lab, Route::Start) => reload_if_memory_is_large(),
@@ -90,7 +90,7 @@ pub fn App(
         Route::ChooseKey => {
             document().set_title("Which shard key? · Shardlab");
             scroll_to(0.0, 0);
-            EitherOf4::B(view! { <Choose /> })
+            EitherOf4::B(view! { <ShardKeyAdvisor /> })
         }
         Route::Lab => match all_labs.get() {
             Some(labs) => {
@@ -103,7 +103,7 @@ pub fn App(
 
 /// Mounts a fresh lab page for each scenario that the user navigates to.
 #[component]
-fn LabRoute(address: ReadSignal<Address>) -> impl IntoView {
+fn LabRoute(address: ReadSignal<UrlState>) -> impl IntoView {
     let generation = RwSignal::new(0_u32);
     let reopen = Callback::new(move |()| generation.update(|count| *count += 1));
     view! {
@@ -115,13 +115,13 @@ fn LabRoute(address: ReadSignal<Address>) -> impl IntoView {
 
 /// Owns the player of one scenario and keeps it in step with the URL, in both directions.
 #[component]
-fn OpenScenario(address: ReadSignal<Address>, on_other_scenario: Callback<()>) -> impl IntoView {
+fn OpenScenario(address: ReadSignal<UrlState>, on_other_scenario: Callback<()>) -> impl IntoView {
     let initial = address.get_untracked();
     let embed = initial.embed;
     let (text, notice) = resolve(&initial.link);
-    let started = wall();
+    let started = wall_clock_ms();
     let player = lab::open(use_labs(), &text, &initial);
-    let ready = RwSignal::new(wall() - started < SLOW_OPEN_MS);
+    let ready = RwSignal::new(wall_clock_ms() - started < SLOW_OPEN_MS);
     set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
     scroll_to(0.0, 0);
     if !embed && initial.at.is_none() {
@@ -133,7 +133,7 @@ fn OpenScenario(address: ReadSignal<Address>, on_other_scenario: Callback<()>) -
     });
 
     let synced_link = StoredValue::new(initial.link);
-    let navigate = move |address: &Address| {
+    let navigate = move |address: &UrlState| {
         if Route::of(address) != Route::Lab {
             return;
         }
@@ -159,25 +159,27 @@ fn OpenScenario(address: ReadSignal<Address>, on_other_scenario: Callback<()>) -
 }
 
 /// Applies a history entry of the open scenario: its text, time and selection.
-fn restore(player: Player, text: &str, address: &Address) {
+fn restore(player: Player, text: &str, address: &UrlState) {
     if player.text.get_untracked() != text {
         player.edit(text);
     }
     player.pause();
     player.seek(address.at.unwrap_or(0));
-    player.chosen.set(address.chosen.clone());
-    player.sight.set(address.sight.unwrap_or_else(|| player.read(StageMode::of)));
+    player.selection.set(address.selection.clone());
+    player
+        .stage_mode
+        .set(address.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
 }
 
 /// Writes the player's state to the URL. Only an edit of the text adds a history entry.
-fn write_url(state: &Address, synced_link: StoredValue<String>) {
-    let current = url::present();
+fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
+    let current = url::current();
     // An unexpected link may be a navigation whose `hashchange` event is still pending. Skip one update.
     if current.link != state.link && current.link != *synced_link.read_value() {
         synced_link.set_value(current.link);
         return;
     }
-    if current.link != state.link && url::in_gallery(&current.link).is_none() {
+    if current.link != state.link && url::gallery_name(&current.link).is_none() {
         url::push(state);
     } else if current != *state {
         url::replace(state);
@@ -187,21 +189,22 @@ fn write_url(state: &Address, synced_link: StoredValue<String>) {
 
 /// The scenario text of a link, with a notice if the link is damaged or unknown.
 fn resolve(link: &str) -> (String, Option<Notice>) {
-    if let Some(name) = url::in_gallery(link) {
-        let text = scenarios::named(name);
-        let none = || format!("The gallery has no scenario “{name}”. Its list is one step back.");
-        let notice = text.is_empty().then(|| Notice::new(Tone::Fault, none()));
+    if let Some(name) = url::gallery_name(link) {
+        let text = scenarios::source_of(name);
+        let not_found =
+            || format!("The gallery has no scenario “{name}”. Its list is one step back.");
+        let notice = text.is_empty().then(|| Notice::new(NoticeLevel::Error, not_found()));
         return (text, notice);
     }
-    match text_of(link) {
+    match decode_link(link) {
         Ok(text) => (text, None),
-        Err((saved, words)) => {
-            let rest = if saved.trim().is_empty() {
+        Err((recovered, message)) => {
+            let hint = if recovered.trim().is_empty() {
                 "Ask whoever sent it for the text, or begin with a scenario of the gallery."
             } else {
                 "What could be read of it stands in the script."
             };
-            (saved, Some(Notice::new(Tone::Fault, format!("{words} {rest}"))))
+            (recovered, Some(Notice::new(NoticeLevel::Error, format!("{message} {hint}"))))
         }
     }
 }

@@ -1,108 +1,115 @@
 //! Compares metrics across clusters and ranks the best and worst values.
 
-use super::yardstick::Yardstick;
+use super::yardstick::ComparisonSpec;
 
 /// One cluster's value of a metric.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Cell {
+pub struct MetricCell {
     /// A dash if the value is absent.
-    pub shown: String,
-    pub mark: Option<Mark>,
-    pub share: u32,
+    pub formatted: String,
+    pub rank: Option<Rank>,
+    pub permille_of_max: u32,
     /// In millionths of the base unit.
     pub value: i64,
-    pub is_there: bool,
+    pub is_present: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mark {
+pub enum Rank {
     Best,
     Worst,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Figure {
-    pub word: String,
+pub struct ComparedMetric {
+    pub name: String,
     /// Column header; empty if the comparison does not list this metric.
-    pub head: &'static str,
-    pub means: &'static str,
+    pub header: &'static str,
+    pub description: &'static str,
     /// One per cluster.
-    pub cells: Vec<Cell>,
+    pub cells: Vec<MetricCell>,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub struct Measured<'m> {
-    pub word: &'m str,
+pub struct Measurement<'m> {
+    pub name: &'m str,
     /// Cluster index.
     pub column: usize,
-    pub shown: &'m str,
+    pub formatted: &'m str,
     /// In millionths of the base unit.
     pub value: i64,
-    pub means: &'static str,
+    pub description: &'static str,
 }
 
 /// Returns the primary metrics (`expected`, then those in `spec`) and the rest, with all-zero
 /// metrics last.
 #[must_use]
-pub fn side_by_side<'m>(
-    metrics: impl Iterator<Item = Measured<'m>>,
+pub fn compare_clusters<'m>(
+    metrics: impl Iterator<Item = Measurement<'m>>,
     clusters: usize,
-    by: &Yardstick,
-    wanted: &[String],
-) -> (Vec<Figure>, Vec<Figure>) {
-    let is_wanted = |word: &str| wanted.iter().any(|one| one == word);
-    let head = |word: &str| by.heads.iter().find(|one| one.0 == word).map_or("", |one| one.1);
-    let mut first: Vec<&str> = wanted.iter().map(String::as_str).collect();
-    first.extend(by.heads.iter().map(|one| one.0).filter(|word| !is_wanted(word)));
-    let mut figures: Vec<Figure> = Vec::new();
-    for Measured { word, column, shown, value, means } in metrics {
-        let at = figures.iter().position(|figure| figure.word == word).unwrap_or_else(|| {
-            let cells = vec![Cell { shown: "–".to_owned(), ..Cell::default() }; clusters];
-            figures.push(Figure { word: word.to_owned(), head: head(word), means, cells });
-            figures.len() - 1
+    spec: &ComparisonSpec,
+    expected: &[String],
+) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
+    let is_expected = |name: &str| expected.iter().any(|one| one == name);
+    let header = |name: &str| spec.primary.iter().find(|one| one.0 == name).map_or("", |one| one.1);
+    let mut primary_names: Vec<&str> = expected.iter().map(String::as_str).collect();
+    primary_names.extend(spec.primary.iter().map(|one| one.0).filter(|name| !is_expected(name)));
+    let mut compared: Vec<ComparedMetric> = Vec::new();
+    for Measurement { name, column, formatted, value, description } in metrics {
+        let at = compared.iter().position(|metric| metric.name == name).unwrap_or_else(|| {
+            let cells =
+                vec![MetricCell { formatted: "–".to_owned(), ..MetricCell::default() }; clusters];
+            compared.push(ComparedMetric {
+                name: name.to_owned(),
+                header: header(name),
+                description,
+                cells,
+            });
+            compared.len() - 1
         });
-        let shown = shown.to_owned();
-        figures[at].cells[column] = Cell { shown, value, is_there: true, ..Cell::default() };
+        let formatted = formatted.to_owned();
+        compared[at].cells[column] =
+            MetricCell { formatted, value, is_present: true, ..MetricCell::default() };
     }
-    let idle = |figure: &Figure| figure.cells.iter().all(|cell| cell.value == 0);
+    let all_zero = |metric: &ComparedMetric| metric.cells.iter().all(|cell| cell.value == 0);
     // All-zero metrics, such as latency without a workload, are uninformative.
-    let asked = |figure: &Figure| {
-        let place = first.iter().position(|word| *word == figure.word);
-        place.filter(|_| by.keeps_zeros || !idle(figure))
+    let priority = |metric: &ComparedMetric| {
+        let position = primary_names.iter().position(|name| *name == metric.name);
+        position.filter(|_| spec.keeps_zeros || !all_zero(metric))
     };
-    let (mut heads, mut rest) = (Vec::new(), Vec::new());
+    let (mut primary, mut rest) = (Vec::new(), Vec::new());
     // One pass per priority; there are few metrics.
-    for place in 0..first.len() + 2 {
-        let kept = core::mem::take(&mut figures);
-        for one in kept {
-            let asked = asked(&one);
-            if asked.unwrap_or(first.len() + usize::from(idle(&one))) != place {
-                figures.push(one);
-            } else if asked.is_some() {
-                heads.push(one);
+    for position in 0..primary_names.len() + 2 {
+        let remaining = core::mem::take(&mut compared);
+        for one in remaining {
+            let priority = priority(&one);
+            if priority.unwrap_or(primary_names.len() + usize::from(all_zero(&one))) != position {
+                compared.push(one);
+            } else if priority.is_some() {
+                primary.push(one);
             } else {
                 rest.push(one);
             }
         }
     }
-    for figure in &mut heads {
-        compare(&mut figure.cells, figure.word == "throughput");
+    for metric in &mut primary {
+        rank_cells(&mut metric.cells, metric.name == "throughput");
     }
-    super::places::mark(&mut heads);
+    super::places::rank_movement(&mut primary);
     // For unlisted metrics it is unknown whether higher or lower is better.
-    for figure in heads.iter_mut().filter(|figure| figure.head.is_empty()) {
-        figure.cells.iter_mut().for_each(|cell| cell.mark = None);
+    for metric in primary.iter_mut().filter(|metric| metric.header.is_empty()) {
+        metric.cells.iter_mut().for_each(|cell| cell.rank = None);
     }
-    (heads, rest)
+    (primary, rest)
 }
 
 /// Empty if there is no such metric.
 #[must_use]
-pub fn cells<'f>(figures: &'f [Figure], word: &str) -> &'f [Cell] {
-    figures.iter().find(|figure| figure.word == word).map_or(&[], |figure| &figure.cells)
+pub fn find_cells<'f>(compared: &'f [ComparedMetric], name: &str) -> &'f [MetricCell] {
+    compared.iter().find(|metric| metric.name == name).map_or(&[], |metric| &metric.cells)
 }
 
-impl Cell {
+impl MetricCell {
     /// The value in its base unit.
     #[must_use]
     pub fn number(&self) -> f64 {
@@ -110,40 +117,40 @@ impl Cell {
     }
 }
 
-impl Figure {
+impl ComparedMetric {
     /// A standalone name. Unlike a column header, it says when the metric covers only reads.
     #[must_use]
     pub fn title(&self) -> String {
-        match self.head.is_empty()
-            || self.word.starts_with("read-p")
-            || self.word.ends_with("-per-read")
+        match self.header.is_empty()
+            || self.name.starts_with("read-p")
+            || self.name.ends_with("-per-read")
         {
-            true => self.word.replace('-', " ").replace("p999", "p99.9"),
-            false => self.head.to_owned(),
+            true => self.name.replace('-', " ").replace("p999", "p99.9"),
+            false => self.header.to_owned(),
         }
     }
 }
 
 /// Sets relative sizes, and ranks the extremes unless all values are equal.
-pub(super) fn compare(cells: &mut [Cell], more_is_better: bool) {
-    let known = || cells.iter().filter(|cell| cell.is_there).map(|cell| cell.value);
-    let (Some(least), Some(most)) = (known().min(), known().max()) else { return };
+pub(super) fn rank_cells(cells: &mut [MetricCell], more_is_better: bool) {
+    let known = || cells.iter().filter(|cell| cell.is_present).map(|cell| cell.value);
+    let (Some(min), Some(max)) = (known().min(), known().max()) else { return };
     for cell in cells.iter_mut() {
-        cell.share = (cell.value.max(0) * 1_000 / most.max(1)) as u32;
+        cell.permille_of_max = (cell.value.max(0) * 1_000 / max.max(1)) as u32;
     }
-    if least == most {
+    if min == max {
         return;
     }
-    let (best, worst) = if more_is_better { (most, least) } else { (least, most) };
+    let (best, worst) = if more_is_better { (max, min) } else { (min, max) };
     // Values that display identically share a rank.
-    let shown = |wanted: i64| {
-        Some(cells.iter().find(|it| it.is_there && it.value == wanted)?.shown.clone())
+    let formatted = |expected: i64| {
+        Some(cells.iter().find(|it| it.is_present && it.value == expected)?.formatted.clone())
     };
-    let (best, worst) = (shown(best), shown(worst));
+    let (best, worst) = (formatted(best), formatted(worst));
     for cell in cells.iter_mut().filter(|_| best != worst) {
-        cell.mark = match Some(&cell.shown) {
-            shown if shown == best.as_ref() => Some(Mark::Best),
-            shown if shown == worst.as_ref() => Some(Mark::Worst),
+        cell.rank = match Some(&cell.formatted) {
+            formatted if formatted == best.as_ref() => Some(Rank::Best),
+            formatted if formatted == worst.as_ref() => Some(Rank::Worst),
             _ => None,
         };
     }
@@ -151,47 +158,47 @@ pub(super) fn compare(cells: &mut [Cell], more_is_better: bool) {
 
 /// Clears ranks that may be noise. A rank stays only if the cluster's range over other seeds lies
 /// strictly on the same side of the range of every differently ranked cluster.
-pub fn keep_sure(cells: &mut [Cell], spans: &[Option<(f64, f64)>]) {
-    let before: Vec<_> = cells.iter().map(|cell| (cell.mark, cell.value)).collect();
-    for (cell, own) in cells.iter_mut().zip(spans) {
-        let is_sure = own.is_some_and(|own| {
-            let others = before.iter().zip(spans).filter(|((mark, _), _)| *mark != cell.mark);
+pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<(f64, f64)>]) {
+    let before: Vec<_> = cells.iter().map(|cell| (cell.rank, cell.value)).collect();
+    for (cell, range) in cells.iter_mut().zip(ranges) {
+        let is_robust = range.is_some_and(|range| {
+            let others = before.iter().zip(ranges).filter(|((rank, _), _)| *rank != cell.rank);
             others.filter_map(|((_, value), span)| Some((*value, (*span)?))).all(
                 |(value, other)| {
-                    if cell.value < value { own.1 < other.0 } else { other.1 < own.0 }
+                    if cell.value < value { range.1 < other.0 } else { other.1 < range.0 }
                 },
             )
         });
-        cell.mark = cell.mark.filter(|_| is_sure);
+        cell.rank = cell.rank.filter(|_| is_robust);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::yardstick::{ANSWERS, READS};
+    use crate::yardstick::{READ_COMPARISON, REQUEST_COMPARISON};
 
     #[test]
-    fn a_mark_stays_where_other_seeds_bear_it_out() {
-        let marks = |word: usize, spans: [Option<(f64, f64)>; 3]| {
-            let mut cells = both(true).0.swap_remove(word).cells;
-            keep_sure(&mut cells, &spans);
-            cells.iter().map(|cell| cell.mark).collect::<Vec<_>>()
+    fn rank_requires_disjoint_seed_ranges() {
+        let ranks = |name: usize, ranges: [Option<(f64, f64)>; 3]| {
+            let mut cells = comparison(true).0.swap_remove(name).cells;
+            retain_robust_ranks(&mut cells, &ranges);
+            cells.iter().map(|cell| cell.rank).collect::<Vec<_>>()
         };
-        let (best, worst) = (Some(Mark::Best), Some(Mark::Worst));
-        assert_eq!(marks(0, [None; 3]), [None; 3]);
+        let (best, worst) = (Some(Rank::Best), Some(Rank::Worst));
+        assert_eq!(ranks(0, [None; 3]), [None; 3]);
         assert_eq!(
-            marks(0, [(8.0, 9.0), (11.0, 13.0), (10.0, 12.0)].map(Some)),
+            ranks(0, [(8.0, 9.0), (11.0, 13.0), (10.0, 12.0)].map(Some)),
             [worst, None, None]
         );
         assert_eq!(
-            marks(0, [(8.0, 9.0), (12.0, 13.0), (10.0, 11.0)].map(Some)),
+            ranks(0, [(8.0, 9.0), (12.0, 13.0), (10.0, 11.0)].map(Some)),
             [worst, best, None]
         );
         // The other seeds contradict the ranking.
-        assert_eq!(marks(0, [(14.0, 15.0), (8.0, 9.0), (10.0, 11.0)].map(Some)), [None; 3]);
+        assert_eq!(ranks(0, [(14.0, 15.0), (8.0, 9.0), (10.0, 11.0)].map(Some)), [None; 3]);
         // Two clusters tie.
-        assert_eq!(marks(1, [(19.0, 21.0), (7.0, 9.0), (7.0, 8.0)].map(Some)), [worst, best, best]);
+        assert_eq!(ranks(1, [(19.0, 21.0), (7.0, 9.0), (7.0, 8.0)].map(Some)), [worst, best, best]);
     }
 
     const METRICS: [(&str, usize, &str, i64); 11] = [
@@ -208,41 +215,52 @@ mod tests {
         ("wrong", 2, "0", 0),
     ];
 
-    fn measured() -> impl Iterator<Item = Measured<'static>> {
-        let one = |(word, column, shown, value)| Measured { word, column, shown, value, means: "" };
+    fn measured() -> impl Iterator<Item = Measurement<'static>> {
+        let one = |(name, column, formatted, value)| Measurement {
+            name,
+            column,
+            formatted,
+            value,
+            description: "",
+        };
         METRICS.into_iter().map(one)
     }
 
-    fn both(reads: bool) -> (Vec<Figure>, Vec<Figure>) {
-        side_by_side(measured(), 3, if reads { &READS } else { &ANSWERS }, &[])
+    fn comparison(reads: bool) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
+        compare_clusters(
+            measured(),
+            3,
+            if reads { &READ_COMPARISON } else { &REQUEST_COMPARISON },
+            &[],
+        )
     }
 
     #[test]
-    fn what_one_asks_first_comes_first() {
-        let (heads, rest) = both(true);
-        let words = |figures: &[Figure]| -> Vec<String> {
-            figures.iter().map(|figure| figure.word.clone()).collect()
+    fn primary_metrics_come_first() {
+        let (primary, rest) = comparison(true);
+        let names = |compared: &[ComparedMetric]| -> Vec<String> {
+            compared.iter().map(|metric| metric.name.clone()).collect()
         };
-        assert_eq!(words(&heads), ["throughput", "read-p50", "wrong"]);
-        assert_eq!(words(&rest), ["keys", "failed"]);
-        assert_eq!(rest[0].cells[1].shown, "–");
-        assert_eq!(words(&both(false).0), ["throughput"]);
-        let wanted = ["keys".to_owned(), "wrong".to_owned()];
-        let (heads, _) = side_by_side(measured(), 3, &ANSWERS, &wanted);
-        assert_eq!(words(&heads), ["keys", "throughput"]);
+        assert_eq!(names(&primary), ["throughput", "read-p50", "wrong"]);
+        assert_eq!(names(&rest), ["keys", "failed"]);
+        assert_eq!(rest[0].cells[1].formatted, "–");
+        assert_eq!(names(&comparison(false).0), ["throughput"]);
+        let expected = ["keys".to_owned(), "wrong".to_owned()];
+        let (primary, _) = compare_clusters(measured(), 3, &REQUEST_COMPARISON, &expected);
+        assert_eq!(names(&primary), ["keys", "throughput"]);
     }
 
     #[test]
-    fn the_best_and_the_worst_are_marked_unless_all_are_alike() {
-        use Mark::{Best, Worst};
-        let (heads, _) = both(true);
-        let marks = |at: usize| -> Vec<Option<Mark>> {
-            heads[at].cells.iter().map(|cell| cell.mark).collect()
+    fn ranks_extremes_unless_all_equal() {
+        use Rank::{Best, Worst};
+        let (primary, _) = comparison(true);
+        let ranks = |at: usize| -> Vec<Option<Rank>> {
+            primary[at].cells.iter().map(|cell| cell.rank).collect()
         };
-        assert_eq!(marks(0), [Some(Worst), Some(Best), None]);
-        assert_eq!(marks(1), [Some(Worst), Some(Best), Some(Best)]);
-        assert_eq!(marks(2), [None, None, None]);
-        let shares: Vec<u32> = heads[1].cells.iter().map(|cell| cell.share).collect();
+        assert_eq!(ranks(0), [Some(Worst), Some(Best), None]);
+        assert_eq!(ranks(1), [Some(Worst), Some(Best), Some(Best)]);
+        assert_eq!(ranks(2), [None, None, None]);
+        let shares: Vec<u32> = primary[1].cells.iter().map(|cell| cell.permille_of_max).collect();
         assert_eq!(shares, [1_000, 400, 400]);
     }
 }

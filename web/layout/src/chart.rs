@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use super::point::short;
-use super::timeline::step;
+use super::point::format_px;
+use super::timeline::round_step;
 use super::unit;
 
 /// Maps values `low..=high` to pixels `from..=to`, clamping both ways. The pixels may descend.
@@ -27,8 +27,8 @@ impl Axis {
     /// An axis with round bounds that covers all values. A linear axis starts at zero.
     #[must_use]
     pub fn fit(values: impl Iterator<Item = f64>, log: bool, from: f64, to: f64) -> Self {
-        let known = values.filter(|value| value.is_finite() && (!log || *value > 0.0));
-        let ends = known.fold(None, |ends: Option<(f64, f64)>, value| {
+        let valid = values.filter(|value| value.is_finite() && (!log || *value > 0.0));
+        let ends = valid.fold(None, |ends: Option<(f64, f64)>, value| {
             Some(ends.map_or((value, value), |(low, high)| (low.min(value), high.max(value))))
         });
         let (low, high) = ends.unwrap_or((1.0, 1.0));
@@ -42,7 +42,7 @@ impl Axis {
         }
     }
 
-    fn share(self, value: f64) -> f64 {
+    fn fraction(self, value: f64) -> f64 {
         if self.log {
             let value = value.max(f64::MIN_POSITIVE);
             f64::log10(value / self.low) / f64::log10(self.high / self.low)
@@ -52,37 +52,38 @@ impl Axis {
     }
 
     #[must_use]
-    pub fn at(self, value: f64) -> f64 {
-        self.from + self.share(value.min(self.high)).clamp(0.0, 1.0) * (self.to - self.from)
+    pub fn to_pixel(self, value: f64) -> f64 {
+        self.from + self.fraction(value.min(self.high)).clamp(0.0, 1.0) * (self.to - self.from)
     }
 
     #[must_use]
-    pub fn value(self, pixel: f64) -> f64 {
-        let share = ((pixel - self.from) / (self.to - self.from)).clamp(0.0, 1.0);
+    pub fn to_value(self, pixel: f64) -> f64 {
+        let fraction = ((pixel - self.from) / (self.to - self.from)).clamp(0.0, 1.0);
         if self.log {
-            self.low * f64::exp(share * f64::log10(self.high / self.low) * core::f64::consts::LN_10)
+            self.low
+                * f64::exp(fraction * f64::log10(self.high / self.low) * core::f64::consts::LN_10)
         } else {
-            self.low + share * (self.high - self.low)
+            self.low + fraction * (self.high - self.low)
         }
     }
 
     /// Round values at least `gap` pixels apart.
     #[must_use]
     pub fn ticks(self, gap: f64) -> Vec<f64> {
-        let room = ((self.to - self.from).abs() / gap).max(1.0);
+        let max_ticks = ((self.to - self.from).abs() / gap).max(1.0);
         if !self.log {
-            let step = step_of((self.high - self.low) / room);
+            let step = tick_step((self.high - self.low) / max_ticks);
             let count = ((self.high - self.low) / step * 1.000_001) as u32;
             return (0..=count.min(100)).map(|at| self.low + f64::from(at) * step).collect();
         }
         let decades = f64::log10(self.high / self.low);
         // Subdivide decades or skip some, depending on the space.
-        let factors: &[f64] = match room / decades {
+        let factors: &[f64] = match max_ticks / decades {
             many if many >= 3.0 => &[1.0, 2.0, 5.0],
             many if many >= 2.0 => &[1.0, 3.0],
             _ => &[1.0],
         };
-        let stride = (decades / room).ceil().max(1.0) as i32;
+        let stride = (decades / max_ticks).ceil().max(1.0) as i32;
         let first = self.low.log10().floor() as i32;
         let last = self.high.log10().ceil() as i32;
         let powers = (first..=last).filter(|power| (power - first) % stride == 0);
@@ -103,28 +104,28 @@ fn round_up(value: f64) -> f64 {
 }
 
 /// Unlike the timeline's step, this may be below one.
-fn step_of(least: f64) -> f64 {
-    if least >= 1.0 { step(least) } else { round_up(least.max(1e-9)) }
+fn tick_step(min: f64) -> f64 {
+    if min >= 1.0 { round_step(min) } else { round_up(min.max(1e-9)) }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Measure {
+pub struct AxisSpec {
     pub title: &'static str,
     /// As accepted by `format_value` in the `unit` module.
     pub unit: &'static str,
     pub log: bool,
 }
 
-impl Measure {
+impl AxisSpec {
     #[must_use]
-    pub fn told(self, value: f64) -> String {
+    pub fn format_value(self, value: f64) -> String {
         match value {
             0.0 => "0".to_owned(),
-            _ => unit::amount(value, self.unit),
+            _ => unit::format_value(value, self.unit),
         }
     }
 
-    fn head(self) -> String {
+    fn csv_header(self) -> String {
         match self.unit {
             "" => self.title.to_owned(),
             unit => format!("{} ({unit})", self.title),
@@ -132,14 +133,14 @@ impl Measure {
     }
 
     /// Rounds to six decimals.
-    fn cell(self, value: f64) -> String {
+    fn csv_cell(self, value: f64) -> String {
         let by = if self.unit == "%" { 1e8 } else { 1e6 };
         ((value * by).round() / 1e6).to_string()
     }
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Line {
+pub struct PlotSeries {
     pub name: String,
     /// Palette index.
     pub color: usize,
@@ -147,7 +148,7 @@ pub struct Line {
     pub points: Vec<(f64, Option<f64>)>,
 }
 
-impl Line {
+impl PlotSeries {
     /// The value of the last point at or before `x`, or else of the first point.
     #[must_use]
     pub fn value_at(&self, x: f64) -> Option<f64> {
@@ -159,19 +160,19 @@ impl Line {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plot {
     pub title: String,
-    pub across: Measure,
-    pub up: Measure,
-    pub lines: Vec<Line>,
+    pub x_axis: AxisSpec,
+    pub y_axis: AxisSpec,
+    pub lines: Vec<PlotSeries>,
     /// The x ranges during which faults are active.
-    pub shades: Vec<(f64, f64)>,
-    pub bands: Vec<Band>,
+    pub shaded_ranges: Vec<(f64, f64)>,
+    pub bands: Vec<ExpectedBand>,
 }
 
 /// The range of values that the scenario expects.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Band {
+pub struct ExpectedBand {
     /// `None` applies to all series.
-    pub of: Option<String>,
+    pub series: Option<String>,
     pub low: f64,
     /// May be infinite.
     pub high: f64,
@@ -180,46 +181,53 @@ pub struct Band {
 impl Plot {
     #[must_use]
     pub fn legend(&self) -> String {
-        let told = |Band { of, low, high }: &Band| {
-            let (whose, told) =
-                (of.as_ref().map(|of| format!("{of} ")), |it: &f64| self.up.told(*it));
-            whose.unwrap_or_default()
+        let format = |ExpectedBand { series, low, high }: &ExpectedBand| {
+            let (prefix, format) =
+                (series.as_ref().map(|series| format!("{series} ")), |it: &f64| {
+                    self.y_axis.format_value(*it)
+                });
+            prefix.unwrap_or_default()
                 + &match (*low > 0.0, high.is_finite()) {
-                    (true, true) => format!("{} to {}", told(low), told(high)),
-                    (false, true) => format!("below {}", told(high)),
-                    (_, false) => format!("above {}", told(low)),
+                    (true, true) => format!("{} to {}", format(low), format(high)),
+                    (false, true) => format!("below {}", format(high)),
+                    (_, false) => format!("above {}", format(low)),
                 }
         };
-        let shows = format!("{} by {}", self.up.title, self.across.title);
-        let shows = if self.shades.is_empty() { shows } else { format!("{shows}, faults shaded") };
-        match self.bands.iter().map(told).collect::<Vec<_>>().join(", ") {
-            none if none.is_empty() => shows,
-            bands => format!("{shows}; expected of a whole run: {bands}"),
+        let description = format!("{} by {}", self.y_axis.title, self.x_axis.title);
+        let description = if self.shaded_ranges.is_empty() {
+            description
+        } else {
+            format!("{description}, faults shaded")
+        };
+        match self.bands.iter().map(format).collect::<Vec<_>>().join(", ") {
+            none if none.is_empty() => description,
+            bands => format!("{description}; expected of a whole run: {bands}"),
         }
     }
 
     #[must_use]
     pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> (Axis, Axis) {
         let points = || self.lines.iter().flat_map(|line| &line.points);
-        let mut across = Axis::fit(points().map(|point| point.0), self.across.log, left, right);
+        let mut x_axis = Axis::fit(points().map(|point| point.0), self.x_axis.log, left, right);
         // End the x axis at the last point instead of rounding up.
-        across.high = points().map(|point| point.0).fold(0.0, f64::max).max(across.low * 2.0);
-        across.high = across.high.max(f64::MIN_POSITIVE);
-        let up = Axis::fit(points().filter_map(|point| point.1), self.up.log, bottom, top);
-        (across, up)
+        x_axis.high = points().map(|point| point.0).fold(0.0, f64::max).max(x_axis.low * 2.0);
+        x_axis.high = x_axis.high.max(f64::MIN_POSITIVE);
+        let y_axis = Axis::fit(points().filter_map(|point| point.1), self.y_axis.log, bottom, top);
+        (x_axis, y_axis)
     }
 
     #[must_use]
-    pub fn is_cloud(&self) -> bool {
+    pub fn is_scatter(&self) -> bool {
         self.lines.iter().all(|line| line.points.len() == 1)
     }
 
     /// The last point of each series, in pixels.
     #[must_use]
-    pub fn ends(&self, across: Axis, up: Axis) -> Vec<(f64, f64)> {
-        let end = |line: &Line| {
-            let known = line.points.iter().rev().find_map(|(x, y)| Some((*x, (*y)?)));
-            known.map_or((across.to, up.from), |(x, y)| (across.at(x), up.at(y)))
+    pub fn endpoints(&self, x_axis: Axis, y_axis: Axis) -> Vec<(f64, f64)> {
+        let end = |line: &PlotSeries| {
+            let valid = line.points.iter().rev().find_map(|(x, y)| Some((*x, (*y)?)));
+            valid
+                .map_or((x_axis.to, y_axis.from), |(x, y)| (x_axis.to_pixel(x), y_axis.to_pixel(y)))
         };
         self.lines.iter().map(end).collect()
     }
@@ -227,10 +235,10 @@ impl Plot {
     /// Counts later series that share a segment with this one, which must be drawn wider to stay
     /// visible.
     #[must_use]
-    pub fn covered(&self, at: usize) -> usize {
-        let Some(own) = self.lines.get(at) else { return 0 };
-        let covers = |other: &&Line| {
-            let pairs = own.points.iter().zip(&other.points);
+    pub fn overlap_count(&self, at: usize) -> usize {
+        let Some(line) = self.lines.get(at) else { return 0 };
+        let covers = |other: &&PlotSeries| {
+            let pairs = line.points.iter().zip(&other.points);
             let same: Vec<bool> = pairs.map(|(one, two)| one.1.is_some() && one == two).collect();
             same.windows(2).any(|two| two == [true, true])
         };
@@ -239,63 +247,70 @@ impl Plot {
 
     /// Cursor text: every series' value at an x value, or the nearest scatter point.
     #[must_use]
-    pub fn read(&self, at: f64) -> String {
-        let told = |y: Option<f64>| y.map_or_else(|| "–".to_owned(), |y| self.up.told(y));
-        if self.is_cloud() {
-            let away = |line: &&Line| (line.points[0].0 - at).abs();
-            let near = self.lines.iter().min_by(|one, other| away(one).total_cmp(&away(other)));
+    pub fn readout(&self, at: f64) -> String {
+        let format_value =
+            |y: Option<f64>| y.map_or_else(|| "–".to_owned(), |y| self.y_axis.format_value(y));
+        if self.is_scatter() {
+            let distance = |line: &&PlotSeries| (line.points[0].0 - at).abs();
+            let near =
+                self.lines.iter().min_by(|one, other| distance(one).total_cmp(&distance(other)));
             return near.map_or_else(String::new, |line| {
                 let (x, y) = line.points[0];
-                let (across, up) = (self.across, self.up);
+                let (x_axis, y_axis) = (self.x_axis, self.y_axis);
                 format!(
                     "{}: {} {}, {} {}",
                     line.name,
-                    across.title,
-                    across.told(x),
-                    up.title,
-                    told(y)
+                    x_axis.title,
+                    x_axis.format_value(x),
+                    y_axis.title,
+                    format_value(y)
                 )
             });
         }
-        let lines =
-            self.lines.iter().map(|line| format!("{} {}", line.name, told(line.value_at(at))));
-        format!("{}: {}", self.across.told(at), lines.collect::<Vec<_>>().join(", "))
+        let lines = self
+            .lines
+            .iter()
+            .map(|line| format!("{} {}", line.name, format_value(line.value_at(at))));
+        format!("{}: {}", self.x_axis.format_value(at), lines.collect::<Vec<_>>().join(", "))
     }
 
     /// CSV rows: one per x value with a column per series, or one per scatter point.
     #[must_use]
     pub fn table(&self) -> Vec<Vec<String>> {
-        let (across, up) = (self.across, self.up);
-        let cell = |y: Option<f64>| y.map_or_else(String::new, |y| up.cell(y));
-        if self.is_cloud() {
-            let row = |line: &Line| {
-                vec![line.name.clone(), across.cell(line.points[0].0), cell(line.points[0].1)]
+        let (x_axis, y_axis) = (self.x_axis, self.y_axis);
+        let cell = |y: Option<f64>| y.map_or_else(String::new, |y| y_axis.csv_cell(y));
+        if self.is_scatter() {
+            let row = |line: &PlotSeries| {
+                vec![line.name.clone(), x_axis.csv_cell(line.points[0].0), cell(line.points[0].1)]
             };
-            let head = vec!["name".to_owned(), across.head(), up.head()];
-            return core::iter::once(head).chain(self.lines.iter().map(row)).collect();
+            let header = vec!["name".to_owned(), x_axis.csv_header(), y_axis.csv_header()];
+            return core::iter::once(header).chain(self.lines.iter().map(row)).collect();
         }
-        let mut head = vec![across.head()];
-        head.extend(self.lines.iter().map(|line| format!("{}: {}", line.name, up.head())));
-        let mut places: Vec<f64> = Vec::new();
+        let mut header = vec![x_axis.csv_header()];
+        header.extend(
+            self.lines.iter().map(|line| format!("{}: {}", line.name, y_axis.csv_header())),
+        );
+        let mut positions: Vec<f64> = Vec::new();
         for line in &self.lines {
             for (x, _) in &line.points {
-                if let Err(at) = places.binary_search_by(|place| place.total_cmp(x)) {
-                    places.insert(at, *x);
+                if let Err(at) = positions.binary_search_by(|position| position.total_cmp(x)) {
+                    positions.insert(at, *x);
                 }
             }
         }
         let row = |x: f64| {
-            let own =
-                |line: &Line| cell(line.points.iter().rfind(|it| it.0 == x).and_then(|it| it.1));
-            core::iter::once(across.cell(x)).chain(self.lines.iter().map(own)).collect()
+            let cell_of = |line: &PlotSeries| {
+                cell(line.points.iter().rfind(|it| it.0 == x).and_then(|it| it.1))
+            };
+            core::iter::once(x_axis.csv_cell(x)).chain(self.lines.iter().map(cell_of)).collect()
         };
-        core::iter::once(head).chain(places.into_iter().map(row)).collect()
+        core::iter::once(header).chain(positions.into_iter().map(row)).collect()
     }
 }
 
 /// An SVG path with gaps for missing data and dots for isolated points.
 #[must_use]
-pub fn path(points: &[(f64, Option<f64>)], across: Axis, up: Axis) -> String {
+pub fn line_path(points: &[(f64, Option<f64>)], x_axis: Axis, y_axis: Axis) -> String {
     let mut path = String::new();
     let mut pen = 'M';
     for (x, y) in points {
@@ -303,7 +318,12 @@ pub fn path(points: &[(f64, Option<f64>)], across: Axis, up: Axis) -> String {
             pen = 'M';
             continue;
         };
-        let _ = write!(path, "{pen}{} {}", short(across.at(*x)), short(up.at(y)));
+        let _ = write!(
+            path,
+            "{pen}{} {}",
+            format_px(x_axis.to_pixel(*x)),
+            format_px(y_axis.to_pixel(y))
+        );
         if pen == 'M' {
             path.push_str("h0");
         }
@@ -314,46 +334,48 @@ pub fn path(points: &[(f64, Option<f64>)], across: Axis, up: Axis) -> String {
 
 /// Shifts labels so that they are at least `gap` apart within `low..=high`, preserving order.
 #[must_use]
-pub fn apart(wanted: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
-    let mut order: Vec<usize> = (0..wanted.len()).collect();
-    order.sort_by(|a, b| wanted[*a].total_cmp(&wanted[*b]));
-    let mut places = wanted.to_vec();
-    let mut least = low;
+pub fn spread_labels(preferred: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
+    let mut order: Vec<usize> = (0..preferred.len()).collect();
+    order.sort_by(|a, b| preferred[*a].total_cmp(&preferred[*b]));
+    let mut positions = preferred.to_vec();
+    let mut min = low;
     for at in &order {
-        places[*at] = places[*at].max(least);
-        least = places[*at] + gap;
+        positions[*at] = positions[*at].max(min);
+        min = positions[*at] + gap;
     }
-    let mut most = high;
+    let mut max = high;
     for at in order.iter().rev() {
-        places[*at] = places[*at].min(most);
-        most = places[*at] - gap;
+        positions[*at] = positions[*at].min(max);
+        max = positions[*at] - gap;
     }
-    places
+    positions
 }
 
 /// Greedily places each label near its point, within the horizontal bounds. Returns the left edge
 /// and vertical center, or `None` if no candidate position is free.
 #[must_use]
-pub fn cloud(
+pub fn place_scatter_labels(
     points: &[(f64, f64)],
     widths: &[f64],
-    (least, right): (f64, f64),
+    (min, right): (f64, f64),
 ) -> Vec<Option<(f64, f64)>> {
-    const TALL: f64 = 13.0;
+    const LABEL_HEIGHT: f64 = 13.0;
     let mut taken: Vec<(f64, f64, f64)> = points.iter().map(|(x, y)| (x - 4.0, *y, 8.0)).collect();
-    let place = |((x, y), wide): (&(f64, f64), &f64)| {
-        let beside = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
-        let sides = beside.into_iter().flat_map(|by| [(8.0, by), (-8.0 - wide, by)]);
+    let position = |((x, y), label_width): (&(f64, f64), &f64)| {
+        let offsets = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
+        let sides = offsets.into_iter().flat_map(|by| [(8.0, by), (-8.0 - label_width, by)]);
         let free = sides.map(|(by_x, by_y)| (x + by_x, y + by_y)).find(|(left, middle)| {
-            let apart = |(from, at, width): &(f64, f64, f64)| {
-                (middle - at).abs() >= TALL - 2.0 || left + wide <= *from || from + width <= *left
+            let is_clear = |(from, at, width): &(f64, f64, f64)| {
+                (middle - at).abs() >= LABEL_HEIGHT - 2.0
+                    || left + label_width <= *from
+                    || from + width <= *left
             };
-            *left >= least && left + wide <= right && taken.iter().all(apart)
+            *left >= min && left + label_width <= right && taken.iter().all(is_clear)
         })?;
-        taken.push((free.0, free.1, *wide));
+        taken.push((free.0, free.1, *label_width));
         Some(free)
     };
-    points.iter().zip(widths).map(place).collect()
+    points.iter().zip(widths).map(position).collect()
 }
 
 pub const SHADES: usize = 5;
@@ -361,30 +383,33 @@ pub const SHADES: usize = 5;
 /// One SVG path per shade, lightest first; zero cells are omitted. Shades divide the maximum
 /// equally or, with `log`, by successive halving.
 #[must_use]
-pub fn field(
+pub fn heat_map_paths(
     rows: &[&[u64]],
     columns: usize,
     (width, height): (f64, f64),
-    wide_apart: bool,
+    log: bool,
 ) -> [String; SHADES] {
-    let most = rows.iter().flat_map(|row| row.iter()).max().copied().unwrap_or(0).max(1);
-    let (wide, tall) = (width / columns.max(1) as f64, height / rows.len().max(1) as f64);
+    let max = rows.iter().flat_map(|row| row.iter()).max().copied().unwrap_or(0).max(1);
+    let (cell_width, cell_height) =
+        (width / columns.max(1) as f64, height / rows.len().max(1) as f64);
     let mut paths: [String; SHADES] = Default::default();
     for (row, cells) in rows.iter().enumerate() {
         let shade = |cell: u64| match cell {
             0 => 0,
-            _ if wide_apart => SHADES.saturating_sub((most / cell).ilog2() as usize).max(1),
-            _ => (u128::from(cell) * SHADES as u128).div_ceil(u128::from(most)) as usize,
+            _ if log => SHADES.saturating_sub((max / cell).ilog2() as usize).max(1),
+            _ => (u128::from(cell) * SHADES as u128).div_ceil(u128::from(max)) as usize,
         };
         let mut from = 0;
         while from < cells.len() {
             // Merge adjacent cells of the same shade.
-            let of = shade(cells[from]);
-            let same = cells[from..].iter().take_while(|cell| shade(**cell) == of).count();
-            if of > 0 {
-                let (x, y) = (short(from as f64 * wide), short(row as f64 * tall));
-                let (across, down) = (short(same as f64 * wide), short((tall - 1.0).max(0.5)));
-                let _ = write!(paths[of - 1], "M{x} {y}h{across}v{down}h-{across}z");
+            let level = shade(cells[from]);
+            let same = cells[from..].iter().take_while(|cell| shade(**cell) == level).count();
+            if level > 0 {
+                let (x, y) =
+                    (format_px(from as f64 * cell_width), format_px(row as f64 * cell_height));
+                let (run_width, run_height) =
+                    (format_px(same as f64 * cell_width), format_px((cell_height - 1.0).max(0.5)));
+                let _ = write!(paths[level - 1], "M{x} {y}h{run_width}v{run_height}h-{run_width}z");
             }
             from += same;
         }
@@ -397,11 +422,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_legend_says_what_is_expected_of_whom() {
-        let band = |of: Option<&str>, low, high| Band { of: of.map(String::from), low, high };
+    fn legend_lists_expected_bands() {
+        let band = |series: Option<&str>, low, high| ExpectedBand {
+            series: series.map(String::from),
+            low,
+            high,
+        };
         let plot = Plot {
-            across: Measure { title: "time", unit: "us", log: false },
-            up: Measure { title: "latency", unit: "us", log: true },
+            x_axis: AxisSpec { title: "time", unit: "us", log: false },
+            y_axis: AxisSpec { title: "latency", unit: "us", log: true },
             bands: vec![
                 band(Some("a"), 800e3, f64::INFINITY),
                 band(Some("b"), 0.0, 200e3),
@@ -413,8 +442,8 @@ mod tests {
             plot.legend(),
             "latency by time; expected of a whole run: a above 800 ms, b below 200 ms, 1 ms to 2 s"
         );
-        let up = Axis::fit([1e3, 1e6].into_iter(), true, 200.0, 10.0);
-        assert_eq!([0.0, f64::INFINITY].map(|edge| up.at(edge)), [200.0, 10.0]);
+        let y_axis = Axis::fit([1e3, 1e6].into_iter(), true, 200.0, 10.0);
+        assert_eq!([0.0, f64::INFINITY].map(|edge| y_axis.to_pixel(edge)), [200.0, 10.0]);
     }
 
     #[test]
@@ -430,18 +459,18 @@ mod tests {
     }
 
     #[test]
-    fn a_pixel_and_its_amount_agree() {
+    fn pixel_mapping_round_trips() {
         for log in [false, true] {
             let axis = Axis::fit([10.0, 1_000.0].into_iter(), log, 300.0, 20.0);
             for value in [10.0, 55.0, 999.0] {
-                assert!((axis.value(axis.at(value)) / value - 1.0).abs() < 1e-6);
+                assert!((axis.to_value(axis.to_pixel(value)) / value - 1.0).abs() < 1e-6);
             }
-            assert_eq!(axis.at(1e9), 20.0);
+            assert_eq!(axis.to_pixel(1e9), 20.0);
         }
     }
 
     #[test]
-    fn round_amounts_are_found_from_both_sides() {
+    fn rounds_up_and_down() {
         for (value, below, above) in [
             (1.0, 1.0, 1.0),
             (17.0, 10.0, 20.0),
@@ -458,41 +487,46 @@ mod tests {
     fn a_line_breaks_where_nothing_was_measured() {
         let axis = Axis { low: 0.0, high: 10.0, log: false, from: 0.0, to: 10.0 };
         let points = [(0.0, Some(1.0)), (1.0, Some(2.0)), (2.0, None), (3.0, Some(4.0))];
-        assert_eq!(path(&points, axis, axis), "M0 1h0L1 2M3 4h0");
+        assert_eq!(line_path(&points, axis, axis), "M0 1h0L1 2M3 4h0");
     }
 
     #[test]
-    fn names_stand_apart_in_their_order() {
-        assert_eq!(apart(&[5.0, 5.0, 6.0], 10.0, 0.0, 100.0), [5.0, 15.0, 25.0]);
-        assert_eq!(apart(&[99.0, 98.0], 10.0, 0.0, 100.0), [100.0, 90.0]);
+    fn spread_labels_preserves_order() {
+        assert_eq!(spread_labels(&[5.0, 5.0, 6.0], 10.0, 0.0, 100.0), [5.0, 15.0, 25.0]);
+        assert_eq!(spread_labels(&[99.0, 98.0], 10.0, 0.0, 100.0), [100.0, 90.0]);
     }
 
     #[test]
-    fn names_of_points_do_not_cover_each_other() {
+    fn scatter_labels_do_not_overlap() {
         let points = [(50.0, 50.0), (52.0, 52.0), (90.0, 50.0)];
-        let places = cloud(&points, &[20.0, 20.0, 20.0], (0.0, 100.0));
-        assert_eq!(places[0], Some((58.0, 50.0)));
-        assert_eq!(places[2], Some((62.0, 36.0)), "the edge leaves it the left side");
-        assert!(places.iter().flatten().all(|place| place.0 + 20.0 <= 100.0));
+        let positions = place_scatter_labels(&points, &[20.0, 20.0, 20.0], (0.0, 100.0));
+        assert_eq!(positions[0], Some((58.0, 50.0)));
+        assert_eq!(positions[2], Some((62.0, 36.0)), "the edge leaves it the left side");
+        assert!(positions.iter().flatten().all(|position| position.0 + 20.0 <= 100.0));
         let crowd = vec![(50.0, 50.0); 40];
-        assert!(cloud(&crowd, &[20.0; 40], (0.0, 100.0)).contains(&None));
-        assert!(cloud(&crowd, &[20.0; 40], (40.0, 100.0)).iter().flatten().all(|it| it.0 >= 40.0));
+        assert!(place_scatter_labels(&crowd, &[20.0; 40], (0.0, 100.0)).contains(&None));
+        assert!(
+            place_scatter_labels(&crowd, &[20.0; 40], (40.0, 100.0))
+                .iter()
+                .flatten()
+                .all(|it| it.0 >= 40.0)
+        );
     }
 
     #[test]
-    fn a_field_has_a_path_for_each_shade() {
-        let shades = field(&[&[0, 10, 10, 2], &[5, 0, 0, 0]], 4, (40.0, 20.0), false);
+    fn heat_map_has_one_path_per_shade() {
+        let shades = heat_map_paths(&[&[0, 10, 10, 2], &[5, 0, 0, 0]], 4, (40.0, 20.0), false);
         assert_eq!(shades[4], "M10 0h20v9h-20z");
         assert_eq!(shades[0], "M30 0h10v9h-10z");
         assert_eq!(shades[2], "M0 10h10v9h-10z");
-        let shades = field(&[&[1_000, 900, 240, 1]], 4, (40.0, 10.0), true);
+        let shades = heat_map_paths(&[&[1_000, 900, 240, 1]], 4, (40.0, 10.0), true);
         assert_eq!(shades[4], "M0 0h20v9h-20z");
         assert_eq!((&*shades[2], &*shades[0]), ("M20 0h10v9h-10z", "M30 0h10v9h-10z"));
     }
 
     #[test]
-    fn a_line_that_others_cover_is_known() {
-        let line = |values: [f64; 4]| Line {
+    fn counts_overlapping_series() {
+        let line = |values: [f64; 4]| PlotSeries {
             name: String::new(),
             color: 0,
             points: (0..4).map(|at| (f64::from(at), Some(values[at as usize]))).collect(),
@@ -503,25 +537,25 @@ mod tests {
             line([9.0, 1.0, 5.0, 1.0]),
         ];
         let plot = Plot { lines, ..Plot::default() };
-        assert_eq!([0, 1, 2].map(|at| plot.covered(at)), [1, 0, 0], "lines may cross");
+        assert_eq!([0, 1, 2].map(|at| plot.overlap_count(at)), [1, 0, 0], "lines may cross");
     }
 
     #[test]
-    fn a_table_has_a_line_for_each_place() {
-        let line = |name: &str, points| Line { name: name.into(), color: 0, points };
+    fn table_has_one_row_per_x() {
+        let line = |name: &str, points| PlotSeries { name: name.into(), color: 0, points };
         let plot = Plot {
             title: String::new(),
-            across: Measure { title: "time", unit: "us", log: false },
-            up: Measure { title: "p99", unit: "us", log: false },
+            x_axis: AxisSpec { title: "time", unit: "us", log: false },
+            y_axis: AxisSpec { title: "p99", unit: "us", log: false },
             lines: vec![
                 line("a", vec![(0.0, Some(1.5)), (2.0, None)]),
                 line("b", vec![(1.0, Some(7.0))]),
             ],
-            shades: Vec::new(),
+            shaded_ranges: Vec::new(),
             bands: Vec::new(),
         };
-        assert_eq!(plot.read(1.0), "1 µs: a 1.5 µs, b 7 µs");
-        assert_eq!(plot.read(2.0), "2 µs: a –, b 7 µs");
+        assert_eq!(plot.readout(1.0), "1 µs: a 1.5 µs, b 7 µs");
+        assert_eq!(plot.readout(2.0), "2 µs: a –, b 7 µs");
         let table = plot.table();
         assert_eq!(table[0], ["time (us)", "a: p99 (us)", "b: p99 (us)"]);
         assert_eq!(
@@ -529,9 +563,9 @@ mod tests {
             [["0", "1.5", ""], ["1", "", "7"], ["2", "", ""]],
             "nothing is made up"
         );
-        let cloud = Plot {
-            across: Measure { title: "keys moved", unit: "%", log: false },
-            up: Measure { title: "load", unit: "", log: false },
+        let scatter = Plot {
+            x_axis: AxisSpec { title: "keys moved", unit: "%", log: false },
+            y_axis: AxisSpec { title: "load", unit: "", log: false },
             lines: vec![
                 line("ring", vec![(0.10558, Some(1.1))]),
                 line("modulo", vec![(0.89, Some(1.0))]),
@@ -539,7 +573,7 @@ mod tests {
             ..plot
         };
         assert_eq!(
-            cloud.table(),
+            scatter.table(),
             [["name", "keys moved (%)", "load"], ["ring", "10.558", "1.1"], ["modulo", "89", "1"]]
         );
     }

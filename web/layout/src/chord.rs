@@ -1,6 +1,6 @@
 //! Geometry of messages and data streams between nodes.
 
-use super::point::{Point, short};
+use super::point::{Point, format_px};
 
 /// A segment between the edges of two nodes, offset to its right so that opposite directions do not
 /// overlap.
@@ -19,19 +19,22 @@ impl Chord {
         }
         let (ux, uy) = ((to.x - from.x) / length, (to.y - from.y) / length);
         let (sx, sy) = (-uy * shift, ux * shift);
-        let room = (length - from_radius - to_radius).max(0.0);
+        let trimmed_length = (length - from_radius - to_radius).max(0.0);
         let start = Point::new(from.x + ux * from_radius + sx, from.y + uy * from_radius + sy);
-        Self { start, end: Point::new(start.x + ux * room, start.y + uy * room) }
+        Self {
+            start,
+            end: Point::new(start.x + ux * trimmed_length, start.y + uy * trimmed_length),
+        }
     }
 
     /// Interpolates along the chord, clamping `t` to `0..=1`.
     #[must_use]
     pub fn at(self, t: f64) -> Point {
-        self.start.toward(self.end, t.clamp(0.0, 1.0))
+        self.start.lerp(self.end, t.clamp(0.0, 1.0))
     }
 
     #[must_use]
-    pub fn turn(self) -> f64 {
+    pub fn angle_degrees(self) -> f64 {
         f64::atan2(self.end.y - self.start.y, self.end.x - self.start.x).to_degrees()
     }
 
@@ -39,26 +42,26 @@ impl Chord {
     pub fn path(self) -> String {
         format!(
             "M{} {}L{} {}",
-            short(self.start.x),
-            short(self.start.y),
-            short(self.end.x),
-            short(self.end.y)
+            format_px(self.start.x),
+            format_px(self.start.y),
+            format_px(self.end.x),
+            format_px(self.end.y)
         )
     }
 
     /// A quadratic curve that bends away from `center`, or toward it if `bend` is negative.
     #[must_use]
-    pub fn bow(self, center: Point, bend: f64) -> String {
-        let middle = self.start.toward(self.end, 0.5);
-        let control = center.toward(middle, 1.0 + bend);
+    pub fn curved_path(self, center: Point, bend: f64) -> String {
+        let middle = self.start.lerp(self.end, 0.5);
+        let control = center.lerp(middle, 1.0 + bend);
         format!(
             "M{} {}Q{} {} {} {}",
-            short(self.start.x),
-            short(self.start.y),
-            short(control.x),
-            short(control.y),
-            short(self.end.x),
-            short(self.end.y)
+            format_px(self.start.x),
+            format_px(self.start.y),
+            format_px(control.x),
+            format_px(control.y),
+            format_px(self.end.x),
+            format_px(self.end.y)
         )
     }
 }
@@ -76,17 +79,17 @@ pub fn progress(sent: u64, due: u64, now: u64) -> f64 {
 }
 
 #[must_use]
-pub fn flight_radius(bytes: u64) -> f64 {
+pub fn message_radius(bytes: u64) -> f64 {
     let size = f64::log10(bytes.max(1) as f64);
     (1.6 + size * 0.72).clamp(2.2, 6.6)
 }
 
 #[must_use]
-pub fn stream_width(rate: f64, fastest: f64) -> f64 {
-    if fastest <= 0.0 {
+pub fn stream_width(rate: f64, max_rate: f64) -> f64 {
+    if max_rate <= 0.0 {
         return 1.5;
     }
-    1.5 + 8.5 * (rate / fastest).clamp(0.0, 1.0)
+    1.5 + 8.5 * (rate / max_rate).clamp(0.0, 1.0)
 }
 
 #[cfg(test)]
@@ -111,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn progress_is_a_share() {
+    fn progress_is_a_clamped_fraction() {
         assert_eq!(progress(10, 20, 5), 0.0);
         assert_eq!(progress(10, 20, 15), 0.5);
         assert_eq!(progress(10, 20, 25), 1.0);
@@ -120,7 +123,7 @@ mod tests {
 
     #[test]
     fn more_bytes_look_larger() {
-        assert!(flight_radius(1_000_000) > flight_radius(1_000));
+        assert!(message_radius(1_000_000) > message_radius(1_000));
         assert!(stream_width(10.0, 10.0) > stream_width(1.0, 10.0));
         assert_eq!(stream_width(1.0, 0.0), 1.5);
     }

@@ -2,162 +2,169 @@
 
 use std::f64::consts::TAU;
 
-use super::place::{Place, Spot, overlaps};
-use super::point::{Frame, Point, short};
+use super::place::{NodePosition, RingGeometry, labels_overlap};
+use super::point::{Point, Rect, format_px};
 
-const ROW: f64 = 27.0;
+const LOG_ROW_HEIGHT: f64 = 27.0;
 /// Header, scroll bar and legend.
-const ROWS_BESIDE: f64 = 54.0;
+const LOG_CHROME_HEIGHT: f64 = 54.0;
 /// Includes the title.
-const ROUND: f64 = 230.0;
+const PREFERRED_RING_HEIGHT: f64 = 230.0;
 /// The logs are dropped if they would leave the ring less than this.
-const ROUND_LEAST: f64 = 130.0;
+const MIN_RING_HEIGHT: f64 = 130.0;
 /// Space for the leader's crown in a thumbnail.
-const CROWN: f64 = 8.0;
+const CROWN_HEIGHT: f64 = 8.0;
 
 /// Returns the ring and log areas. Logs go below the ring, beside it in a wide and short frame, or
 /// get zero height if they do not fit.
 #[must_use]
-pub fn parts(frame: Frame, rows: usize) -> (Frame, Frame) {
-    let wanted = rows as f64 * ROW + ROWS_BESIDE;
-    if frame.width >= 600.0 && frame.height < wanted + ROUND {
+pub fn split_frame(frame: Rect, rows: usize) -> (Rect, Rect) {
+    let preferred = rows as f64 * LOG_ROW_HEIGHT + LOG_CHROME_HEIGHT;
+    if frame.width >= 600.0 && frame.height < preferred + PREFERRED_RING_HEIGHT {
         let left = frame.width * 0.5;
-        let low = wanted.min(frame.height);
-        let y = frame.y + ((frame.height - low) / 2.0).min(40.0);
-        let logs = Frame { x: frame.x + left, y, width: frame.width - left, height: low };
-        return (Frame { width: left, ..frame }, logs);
+        let log_height = preferred.min(frame.height);
+        let y = frame.y + ((frame.height - log_height) / 2.0).min(40.0);
+        let logs = Rect { x: frame.x + left, y, width: frame.width - left, height: log_height };
+        return (Rect { width: left, ..frame }, logs);
     }
     // On a phone the legend wraps to a second line.
-    let low = match frame.width < 480.0 {
-        true => (wanted + 16.0).min((frame.height * 0.5).max(frame.height - 190.0)),
-        false => wanted.min(frame.height * 0.5),
+    let log_height = match frame.width < 480.0 {
+        true => (preferred + 16.0).min((frame.height * 0.5).max(frame.height - 190.0)),
+        false => preferred.min(frame.height * 0.5),
     };
-    let low = if rows > 0 && frame.height - low < ROUND_LEAST { 0.0 } else { low };
-    let high = frame.height - low;
-    let logs = Frame { y: frame.y + high, height: low, ..frame };
-    (Frame { height: high, ..frame }, logs)
+    let log_height =
+        if rows > 0 && frame.height - log_height < MIN_RING_HEIGHT { 0.0 } else { log_height };
+    let ring_height = frame.height - log_height;
+    let logs = Rect { y: frame.y + ring_height, height: log_height, ..frame };
+    (Rect { height: ring_height, ..frame }, logs)
 }
 
 /// Evenly spaced, clockwise from twelve o'clock.
 #[must_use]
 pub fn angles(count: usize) -> Vec<f64> {
-    let part = TAU / count.max(1) as f64;
-    (0..count).map(|index| part * index as f64).collect()
+    let step = TAU / count.max(1) as f64;
+    (0..count).map(|index| step * index as f64).collect()
 }
 
 /// Fits `count` nodes on an ellipse, reserving `title` pixels on top and optionally space for
 /// labels and clients. The result's `radius` and `band` hold the x and y radii.
 #[must_use]
-pub fn fit(frame: Frame, title: f64, count: usize, words: bool, clients: bool) -> Place {
-    let aside = match clients {
-        true if words && frame.width < 520.0 => 44.0_f64.min(frame.width * 0.3),
-        true if words => 60.0,
-        true => edge(frame) + 12.0,
+pub fn fit(frame: Rect, title: f64, count: usize, labels: bool, clients: bool) -> RingGeometry {
+    let client_margin = match clients {
+        true if labels && frame.width < 520.0 => 44.0_f64.min(frame.width * 0.3),
+        true if labels => 60.0,
+        true => client_inset(frame) + 12.0,
         _ => 0.0,
     };
-    let frame = Frame { x: frame.x + aside, width: frame.width - aside, ..frame };
+    let frame = Rect { x: frame.x + client_margin, width: frame.width - client_margin, ..frame };
     // A thumbnail has no title but still needs space for the crown.
-    let title = if words { title } else { title + CROWN };
+    let title = if labels { title } else { title + CROWN_HEIGHT };
     let (width, height) = (frame.width, (frame.height - title).max(60.0));
-    let part = TAU / count.max(1) as f64;
-    let roomy = words && (width >= 520.0 || count <= 3 && width >= 300.0);
-    let beside = if roomy { 92.0 } else { 8.0 };
-    let wanted = (width.min(height) * 0.095).clamp(if words { 11.0 } else { 8.0 }, 24.0);
+    let step = TAU / count.max(1) as f64;
+    let show_labels = labels && (width >= 520.0 || count <= 3 && width >= 300.0);
+    let label_margin = if show_labels { 92.0 } else { 8.0 };
+    let preferred = (width.min(height) * 0.095).clamp(if labels { 11.0 } else { 8.0 }, 24.0);
     // Leave space for the leader's crown and the timer arcs.
-    let tall = (height / 2.0 - wanted - 12.0).clamp(12.0, 190.0);
-    let wide = (width / 2.0 - wanted - beside).max(18.0).min((tall * 1.5).max(120.0));
-    let (tall, wide) = if count == 1 { (0.0, 0.0) } else { (tall, wide) };
+    let radius_y = (height / 2.0 - preferred - 12.0).clamp(12.0, 190.0);
+    let radius_x =
+        (width / 2.0 - preferred - label_margin).max(18.0).min((radius_y * 1.5).max(120.0));
+    let (radius_y, radius_x) = if count == 1 { (0.0, 0.0) } else { (radius_y, radius_x) };
     let center = Point::new(frame.x + width / 2.0, frame.y + title + height / 2.0);
     let angles = angles(count);
     // Size nodes by the closest pair, so that their timer arcs do not touch.
-    let apart = angles.windows(2).map(|pair| {
-        let (one, two) = (on(center, (wide, tall), pair[0]), on(center, (wide, tall), pair[1]));
+    let spacing = angles.windows(2).map(|pair| {
+        let (one, two) = (
+            ellipse_point(center, (radius_x, radius_y), pair[0]),
+            ellipse_point(center, (radius_x, radius_y), pair[1]),
+        );
         one.distance(two)
     });
-    let apart = apart.fold(wide.max(18.0) * part, f64::min);
-    let node_radius = wanted.min((apart * 0.36).max(5.0));
-    let nodes: Vec<Spot> = angles
+    let spacing = spacing.fold(radius_x.max(18.0) * step, f64::min);
+    let node_radius = preferred.min((spacing * 0.36).max(5.0));
+    let nodes: Vec<NodePosition> = angles
         .into_iter()
         .map(|angle| {
-            let at = on(center, (wide, tall), angle);
+            let at = ellipse_point(center, (radius_x, radius_y), angle);
             let right = angle.sin() > -0.01;
-            let reach = if right { node_radius + 13.0 } else { -(node_radius + 13.0) };
-            let words = Point::new(at.x + reach, at.y - 3.0);
-            Spot { at, angle, words, anchor: if right { "start" } else { "end" } }
+            let offset = if right { node_radius + 13.0 } else { -(node_radius + 13.0) };
+            let labels = Point::new(at.x + offset, at.y - 3.0);
+            NodePosition { at, angle, label: labels, anchor: if right { "start" } else { "end" } }
         })
         .collect();
-    let roomy = roomy && !overlaps(&nodes, node_radius);
-    Place {
+    let show_labels = show_labels && !labels_overlap(&nodes, node_radius);
+    RingGeometry {
         center,
-        radius: wide,
-        band: tall,
+        radius: radius_x,
+        band: radius_y,
         node_radius,
-        apart,
+        spacing,
         nodes,
-        roomy,
+        show_labels,
         top: frame.y + title,
     }
 }
 
-fn edge(frame: Frame) -> f64 {
+fn client_inset(frame: Rect) -> f64 {
     (frame.width * 0.1).clamp(12.0, 30.0)
 }
 
-fn on(center: Point, (wide, tall): (f64, f64), angle: f64) -> Point {
-    let round = Point::default().polar(angle, 1.0);
-    Point::new(center.x + round.x * wide, center.y + round.y * tall)
+fn ellipse_point(center: Point, (radius_x, radius_y): (f64, f64), angle: f64) -> Point {
+    let unit = Point::default().polar(angle, 1.0);
+    Point::new(center.x + unit.x * radius_x, center.y + unit.y * radius_y)
 }
 
 #[must_use]
-pub fn beside(frame: Frame, title: f64, count: usize) -> Vec<Point> {
+pub fn client_positions(frame: Rect, title: f64, count: usize) -> Vec<Point> {
     let height = frame.height - title;
-    let part = height / (count + 1) as f64;
+    let step = height / (count + 1) as f64;
     (1..=count)
-        .map(|index| Point::new(frame.x + edge(frame), frame.y + title + part * index as f64))
+        .map(|index| {
+            Point::new(frame.x + client_inset(frame), frame.y + title + step * index as f64)
+        })
         .collect()
 }
 
 /// A fraction of a circle around the origin, starting at twelve o'clock.
 #[must_use]
-pub fn arc(radius: f64, share: f64) -> String {
-    let turn = share.clamp(0.0, 0.999) * TAU;
-    if turn < 0.01 {
+pub fn arc_path(radius: f64, fraction: f64) -> String {
+    let sweep = fraction.clamp(0.0, 0.999) * TAU;
+    if sweep < 0.01 {
         return String::new();
     }
-    let (start, end) = (Point::default().polar(0.0, radius), Point::default().polar(turn, radius));
-    let large = u8::from(turn > TAU / 2.0);
-    let r = short(radius);
+    let (start, end) = (Point::default().polar(0.0, radius), Point::default().polar(sweep, radius));
+    let large = u8::from(sweep > TAU / 2.0);
+    let r = format_px(radius);
     format!(
         "M{} {}A{r} {r} 0 {large} 1 {} {}",
-        short(start.x),
-        short(start.y),
-        short(end.x),
-        short(end.y)
+        format_px(start.x),
+        format_px(start.y),
+        format_px(end.x),
+        format_px(end.y)
     )
 }
 
 /// Arcs along the member nodes; adjacent members are joined.
 #[must_use]
-pub fn bracket(center: Point, radii: (f64, f64), belongs: &[bool]) -> String {
-    let part = TAU / belongs.len().max(1) as f64;
+pub fn membership_path(center: Point, radii: (f64, f64), members: &[bool]) -> String {
+    let step = TAU / members.len().max(1) as f64;
     let mut path = String::new();
     let radii = (radii.0.max(6.0), radii.1.max(6.0));
-    for (index, _) in belongs.iter().enumerate().filter(|(_, belongs)| **belongs) {
-        let next = belongs[(index + 1) % belongs.len()];
-        let middle = part * index as f64;
-        let start = on(center, radii, middle - part * 0.3);
+    for (index, _) in members.iter().enumerate().filter(|(_, members)| **members) {
+        let next = members[(index + 1) % members.len()];
+        let middle = step * index as f64;
+        let start = ellipse_point(center, radii, middle - step * 0.3);
         // Extend to the start of the next member's arc.
-        let reach = if next && belongs.len() > 1 { 0.7 } else { 0.3 };
-        let end = on(center, radii, middle + part * reach);
-        let large = u8::from(part * (0.3 + reach) > TAU / 2.0);
+        let offset = if next && members.len() > 1 { 0.7 } else { 0.3 };
+        let end = ellipse_point(center, radii, middle + step * offset);
+        let large = u8::from(step * (0.3 + offset) > TAU / 2.0);
         path.push_str(&format!(
             "M{} {}A{} {} 0 {large} 1 {} {}",
-            short(start.x),
-            short(start.y),
-            short(radii.0),
-            short(radii.1),
-            short(end.x),
-            short(end.y)
+            format_px(start.x),
+            format_px(start.y),
+            format_px(radii.0),
+            format_px(radii.1),
+            format_px(end.x),
+            format_px(end.y)
         ));
     }
     path
@@ -165,15 +172,15 @@ pub fn bracket(center: Point, radii: (f64, f64), belongs: &[bool]) -> String {
 
 /// The inclusive index range of the log tail to display.
 #[must_use]
-pub fn window(least: u64, last: u64, most: u64) -> (u64, u64) {
+pub fn log_window(min_index: u64, last: u64, max_entries: u64) -> (u64, u64) {
     let last = last.max(1);
-    let first = last.saturating_sub(most - 1).max(least.min(last)).max(1);
+    let first = last.saturating_sub(max_entries - 1).max(min_index.min(last)).max(1);
     (first, last)
 }
 
 /// Empty if all entries are visible.
 #[must_use]
-pub fn shown(first: u64, last: u64, longest: u64) -> String {
+pub fn window_caption(first: u64, last: u64, longest: u64) -> String {
     match first == 1 && longest <= last {
         true => String::new(),
         false => format!("Entries {first} to {last} of {longest}."),
@@ -186,68 +193,69 @@ mod tests {
 
     #[test]
     fn empty_logs_have_no_entries_to_count() {
-        let (first, last) = window(0, 0, 12);
-        assert_eq!(shown(first, last, 0), "");
-        assert_eq!(shown(9, 20, 20), "Entries 9 to 20 of 20.");
+        let (first, last) = log_window(0, 0, 12);
+        assert_eq!(window_caption(first, last, 0), "");
+        assert_eq!(window_caption(9, 20, 20), "Entries 9 to 20 of 20.");
     }
 
-    const FRAME: Frame = Frame { x: 10.0, y: 20.0, width: 700.0, height: 420.0 };
+    const FRAME: Rect = Rect { x: 10.0, y: 20.0, width: 700.0, height: 420.0 };
 
     #[test]
-    fn the_circle_stands_in_its_box_and_the_logs_below() {
-        let (above, below) = parts(FRAME, 5);
+    fn ring_fits_above_logs() {
+        let (above, below) = split_frame(FRAME, 5);
         assert_eq!(above.height + below.height, FRAME.height);
         assert_eq!(below.y, above.y + above.height);
-        let (left, right) = parts(Frame { height: 300.0, ..FRAME }, 5);
+        let (left, right) = split_frame(Rect { height: 300.0, ..FRAME }, 5);
         assert_eq!((left.height, right.x), (300.0, left.x + left.width));
-        let low = Frame { width: 180.0, height: 150.0, ..FRAME };
-        assert_eq!((parts(low, 3).0, parts(low, 3).1.height), (low, 0.0));
-        let place = fit(above, 46.0, 5, true, true);
-        for spot in &place.nodes {
-            assert!(spot.at.y - place.node_radius > above.y + 46.0, "{spot:?}");
-            assert!(spot.at.y + place.node_radius < below.y, "{spot:?}");
-            let end = if spot.anchor == "start" { 70.0 } else { -70.0 };
-            assert!((FRAME.x..FRAME.x + FRAME.width).contains(&(spot.words.x + end)), "{spot:?}");
+        let low = Rect { width: 180.0, height: 150.0, ..FRAME };
+        assert_eq!((split_frame(low, 3).0, split_frame(low, 3).1.height), (low, 0.0));
+        let geometry = fit(above, 46.0, 5, true, true);
+        for node in &geometry.nodes {
+            assert!(node.at.y - geometry.node_radius > above.y + 46.0, "{node:?}");
+            assert!(node.at.y + geometry.node_radius < below.y, "{node:?}");
+            let end = if node.anchor == "start" { 70.0 } else { -70.0 };
+            assert!((FRAME.x..FRAME.x + FRAME.width).contains(&(node.label.x + end)), "{node:?}");
         }
     }
 
     #[test]
     fn twenty_five_nodes_do_not_touch() {
-        let place = fit(FRAME, 46.0, 25, true, true);
-        let gap = place.nodes[0].at.distance(place.nodes[1].at);
-        assert!(gap > place.node_radius * 2.0, "{gap} {}", place.node_radius);
+        let geometry = fit(FRAME, 46.0, 25, true, true);
+        let gap = geometry.nodes[0].at.distance(geometry.nodes[1].at);
+        assert!(gap > geometry.node_radius * 2.0, "{gap} {}", geometry.node_radius);
     }
 
     #[test]
-    fn in_a_box_of_a_phone_three_nodes_do_not_touch() {
-        let small = Frame { x: 0.0, y: 0.0, width: 128.0, height: 112.0 };
-        let place = fit(small, 40.0, 3, true, true);
+    fn three_nodes_do_not_touch_on_a_phone() {
+        let small = Rect { x: 0.0, y: 0.0, width: 128.0, height: 112.0 };
+        let geometry = fit(small, 40.0, 3, true, true);
         for pair in [(0, 1), (1, 2), (2, 0)] {
-            let gap = place.nodes[pair.0].at.distance(place.nodes[pair.1].at);
-            assert!(gap > place.node_radius * 2.6, "{gap} {}", place.node_radius);
+            let gap = geometry.nodes[pair.0].at.distance(geometry.nodes[pair.1].at);
+            assert!(gap > geometry.node_radius * 2.6, "{gap} {}", geometry.node_radius);
         }
     }
 
     #[test]
     fn a_countdown_shrinks_to_nothing() {
-        assert!(arc(10.0, 0.0).is_empty());
-        assert!(arc(10.0, 0.75).contains(" 1 1 "));
-        assert!(arc(10.0, 2.0).starts_with("M0 -10"));
+        assert!(arc_path(10.0, 0.0).is_empty());
+        assert!(arc_path(10.0, 0.75).contains(" 1 1 "));
+        assert!(arc_path(10.0, 2.0).starts_with("M0 -10"));
     }
 
     #[test]
     fn a_bracket_joins_neighbors_only() {
-        let path = bracket(Point::default(), (50.0, 50.0), &[true, true, false, true, false]);
+        let path =
+            membership_path(Point::default(), (50.0, 50.0), &[true, true, false, true, false]);
         assert_eq!(path.matches('M').count(), 3);
-        assert!(bracket(Point::default(), (50.0, 50.0), &[false; 3]).is_empty());
-        assert!(bracket(Point::default(), (50.0, 50.0), &[]).is_empty());
+        assert!(membership_path(Point::default(), (50.0, 50.0), &[false; 3]).is_empty());
+        assert!(membership_path(Point::default(), (50.0, 50.0), &[]).is_empty());
     }
 
     #[test]
     fn long_logs_show_their_end() {
-        assert_eq!(window(1, 80, 32), (49, 80));
-        assert_eq!(window(1, 5, 32), (1, 5));
-        assert_eq!(window(60, 80, 32), (60, 80));
-        assert_eq!(window(1, 0, 32), (1, 1));
+        assert_eq!(log_window(1, 80, 32), (49, 80));
+        assert_eq!(log_window(1, 5, 32), (1, 5));
+        assert_eq!(log_window(60, 80, 32), (60, 80));
+        assert_eq!(log_window(1, 0, 32), (1, 1));
     }
 }

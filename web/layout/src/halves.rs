@@ -4,18 +4,18 @@ use super::unit;
 
 /// Operation statistics for part of a run. Times are in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Half {
-    pub span: f64,
+pub struct PeriodSummary {
+    pub duration: f64,
     pub answered: f64,
     pub failed: f64,
     /// Mean latency.
     pub mean: f64,
     /// Latency p50, p99 and p99.9; `None` without responses.
-    pub times: Option<[f64; 3]>,
+    pub quantiles: Option<[f64; 3]>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Row {
+pub struct ChangeRow {
     pub name: &'static str,
     pub before: String,
     pub after: String,
@@ -25,33 +25,40 @@ pub struct Row {
 }
 
 /// Name, unit, accessor, direction of regression and minimum sample size.
-type Measured = (&'static str, &'static str, fn(&Half) -> Option<f64>, Option<Worse>, f64);
+type MetricSpec =
+    (&'static str, &'static str, fn(&PeriodSummary) -> Option<f64>, Option<WorseWhen>, f64);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Worse {
-    More,
-    Less,
+enum WorseWhen {
+    Higher,
+    Lower,
 }
 
-const MEASURES: [Measured; 6] = [
-    ("answers", "/s", |it| (it.span > 0.0).then(|| it.answered * 1e6 / it.span), None, 0.0),
-    ("answered", "%", answered, Some(Worse::Less), 20.0),
-    ("mean latency", "us", |it| it.times.map(|_| it.mean), Some(Worse::More), 20.0),
-    ("p50", "us", |it| it.times.map(|times| times[0]), Some(Worse::More), 20.0),
-    ("p99", "us", |it| it.times.map(|times| times[1]), Some(Worse::More), 100.0),
-    ("p99.9", "us", |it| it.times.map(|times| times[2]), Some(Worse::More), 1_000.0),
+const METRICS: [MetricSpec; 6] = [
+    ("answers", "/s", |it| (it.duration > 0.0).then(|| it.answered * 1e6 / it.duration), None, 0.0),
+    ("answered", "%", success_rate, Some(WorseWhen::Lower), 20.0),
+    ("mean latency", "us", |it| it.quantiles.map(|_| it.mean), Some(WorseWhen::Higher), 20.0),
+    ("p50", "us", |it| it.quantiles.map(|quantiles| quantiles[0]), Some(WorseWhen::Higher), 20.0),
+    ("p99", "us", |it| it.quantiles.map(|quantiles| quantiles[1]), Some(WorseWhen::Higher), 100.0),
+    (
+        "p99.9",
+        "us",
+        |it| it.quantiles.map(|quantiles| quantiles[2]),
+        Some(WorseWhen::Higher),
+        1_000.0,
+    ),
 ];
 
-fn answered(it: &Half) -> Option<f64> {
+fn success_rate(it: &PeriodSummary) -> Option<f64> {
     let all = it.answered + it.failed;
     (all > 0.0).then(|| it.answered / all)
 }
 
-fn change(before: f64, after: f64) -> String {
+fn format_change(before: f64, after: f64) -> String {
     let ratio = after / before;
     match () {
         () if before <= 0.0 => "–".to_owned(),
-        () if ratio >= 3.0 => format!("{} times", unit::digits(ratio)),
+        () if ratio >= 3.0 => format!("{} times", unit::significant(ratio)),
         () if (ratio - 1.0).abs() < 0.001 => "same".to_owned(),
         () if (ratio - 1.0).abs() < 0.005 => "under 1 %".to_owned(),
         () if ratio > 1.0 => format!("+{:.0} %", (ratio - 1.0) * 100.0),
@@ -61,53 +68,55 @@ fn change(before: f64, after: f64) -> String {
 
 /// A change counts as better or worse above 5%, or 0.1 percentage points for the success rate.
 #[must_use]
-pub fn rows(before: &Half, after: &Half) -> Vec<Row> {
-    let row = |(name, sign, of, worse, least): &Measured| {
-        let (one, two) = (of(before), of(after));
-        let told =
-            |amount: Option<f64>| amount.map_or("–".to_owned(), |it| unit::amount(it, sign));
-        let both = one.zip(two);
-        let few = (before.answered + before.failed).min(after.answered + after.failed) < *least;
-        let judged = both.zip(*worse).filter(|_| !few).and_then(|((one, two), worse)| {
-            let slight = if *sign == "%" { 0.001 } else { one * 0.05 };
-            ((two - one).abs() > slight).then_some((two > one) == (worse == Worse::More))
+pub fn compare(before: &PeriodSummary, after: &PeriodSummary) -> Vec<ChangeRow> {
+    let row = |(name, unit_name, extract, worse, min_samples): &MetricSpec| {
+        let (old, new) = (extract(before), extract(after));
+        let format = |amount: Option<f64>| {
+            amount.map_or("–".to_owned(), |it| unit::format_value(it, unit_name))
+        };
+        let both = old.zip(new);
+        let too_few =
+            (before.answered + before.failed).min(after.answered + after.failed) < *min_samples;
+        let is_worse = both.zip(*worse).filter(|_| !too_few).and_then(|((old, new), worse)| {
+            let tolerance = if *unit_name == "%" { 0.001 } else { old * 0.05 };
+            ((new - old).abs() > tolerance).then_some((new > old) == (worse == WorseWhen::Higher))
         });
-        Row {
+        ChangeRow {
             name,
-            before: told(one),
-            after: told(two),
-            change: both.map_or("–".to_owned(), |(one, two)| change(one, two)),
-            worse: judged,
+            before: format(old),
+            after: format(new),
+            change: both.map_or("–".to_owned(), |(old, new)| format_change(old, new)),
+            worse: is_worse,
         }
     };
-    MEASURES.iter().map(row).collect()
+    METRICS.iter().map(row).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const CALM: Half = Half {
-        span: 2e6,
+    const BASELINE: PeriodSummary = PeriodSummary {
+        duration: 2e6,
         answered: 400.0,
         failed: 0.0,
         mean: 1_500.0,
-        times: Some([1_000.0, 4_000.0, 5_000.0]),
+        quantiles: Some([1_000.0, 4_000.0, 5_000.0]),
     };
 
     #[test]
-    fn what_got_worse_is_told_with_how_much() {
-        let after = Half {
+    fn reports_regressions() {
+        let after = PeriodSummary {
             answered: 300.0,
             failed: 100.0,
-            times: Some([1_020.0, 3_000.0, 50_000.0]),
-            ..CALM
+            quantiles: Some([1_020.0, 3_000.0, 50_000.0]),
+            ..BASELINE
         };
-        let rows = rows(&CALM, &after);
-        let told: Vec<(&str, Option<bool>)> =
+        let rows = compare(&BASELINE, &after);
+        let formatted: Vec<(&str, Option<bool>)> =
             rows.iter().map(|row| (&*row.change, row.worse)).collect();
         assert_eq!(
-            told,
+            formatted,
             [
                 ("−25 %", None),
                 ("−25 %", Some(true)),
@@ -125,8 +134,8 @@ mod tests {
     }
 
     #[test]
-    fn a_side_without_answers_has_no_times() {
-        let rows = rows(&Half::default(), &CALM);
+    fn empty_period_has_no_values() {
+        let rows = compare(&PeriodSummary::default(), &BASELINE);
         assert!(
             rows.iter().all(|row| row.before == "–" && row.change == "–" && row.worse.is_none())
         );

@@ -3,33 +3,33 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::timeline::Scale;
+use super::timeline::TimeScale;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Bar {
+pub struct OperationBar {
     pub client: String,
     /// Request and response.
-    pub told: String,
-    pub answer: String,
+    pub label: String,
+    pub response: String,
     /// Invocation time.
     pub from: u64,
     /// Completion time; `None` if the operation never returned.
     pub to: Option<u64>,
-    pub called: u32,
-    pub returned: u32,
+    pub call_id: u32,
+    pub return_id: u32,
     /// Position in the linearization.
-    pub number: Option<u32>,
+    pub order: Option<u32>,
     /// The key's value after the operation.
     pub state: String,
     /// The operation cannot be linearized.
     pub culprit: bool,
-    pub proves: bool,
-    pub reads: bool,
+    pub in_counterexample: bool,
+    pub is_read: bool,
 }
 
 /// The checker's verdict and the displayed part of the history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Story {
+pub struct HistoryReport {
     /// `linearizable`, `not linearizable`, `unknown`, or an isolation level for transactions.
     pub verdict: String,
     /// Whether the history is linearizable or strictly serializable, if known.
@@ -39,31 +39,31 @@ pub struct Story {
     pub operations: u32,
     pub keys: u32,
     /// Selectable keys with their operation counts.
-    pub busiest: Vec<(String, u32)>,
+    pub busiest_keys: Vec<(String, u32)>,
     /// The displayed key, or the set of keys connected by batches.
     pub key: String,
     /// Number of keys in `key`.
-    pub joined: u32,
-    pub of_key: u32,
-    pub smallest: u32,
-    pub bars: Vec<Bar>,
+    pub joined_keys: u32,
+    pub key_operations: u32,
+    pub counterexample_len: u32,
+    pub bars: Vec<OperationBar>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Place {
+pub struct BarLayout {
     pub x: f64,
     pub width: f64,
     pub y: f64,
     /// Label length that fits before the next bar in the lane.
-    pub letters: usize,
+    pub max_chars: usize,
     /// Right-aligns the label, for bars near the right edge.
-    pub ends: bool,
+    pub align_end: bool,
     /// The x of the linearization point, if there is one and it fits.
     pub point: Option<f64>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Row {
+pub struct ClientRow {
     pub client: String,
     /// Center of the bars in the first lane.
     pub y: f64,
@@ -71,53 +71,58 @@ pub struct Row {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Picture {
-    pub scale: Scale,
-    pub rows: Vec<Row>,
+pub struct HistoryLayout {
+    pub scale: TimeScale,
+    pub rows: Vec<ClientRow>,
     /// In the order of the input bars.
-    pub places: Vec<Place>,
+    pub positions: Vec<BarLayout>,
     pub height: f64,
 }
 
-pub const LANE: f64 = 40.0;
-pub const BAR: f64 = 16.0;
-pub const RADIUS: f64 = 9.0;
-const WORDS: f64 = 18.0;
+pub const LANE_HEIGHT: f64 = 40.0;
+pub const BAR_HEIGHT: f64 = 16.0;
+pub const POINT_RADIUS: f64 = 9.0;
+const LABEL_HEIGHT: f64 = 18.0;
 /// Keeps bars clickable, unless the client's next bar starts sooner.
-const WIDTH_MIN: f64 = 22.0;
+const MIN_BAR_WIDTH: f64 = 22.0;
 /// Minimum distance between the starts of consecutive bars.
-const STEP: f64 = 4.0;
-const LETTER: f64 = 6.4;
-const BOLD: f64 = 7.2;
+const MIN_BAR_OFFSET: f64 = 4.0;
+const CHAR_WIDTH: f64 = 6.4;
+const BOLD_CHAR_WIDTH: f64 = 7.2;
 
 /// Reserves `top` pixels for the axis.
 #[must_use]
-pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
+pub fn lay_out(bars: &[OperationBar], width: f64, top: f64) -> HistoryLayout {
     let start = bars.iter().map(|bar| bar.from).min().unwrap_or(0);
     let last = bars.iter().map(|bar| bar.to.unwrap_or(bar.from)).max().unwrap_or(start + 1);
     let margin = ((last - start) / 24).max(1);
-    let scale = Scale::new(start.saturating_sub(margin), last + margin, width);
-    let edges = |bar: &Bar| {
+    let scale = TimeScale::new(start.saturating_sub(margin), last + margin, width);
+    let edges = |bar: &OperationBar| {
         // Keep bars at the right edge fully visible.
-        let x = scale.x(bar.from).min(scale.width - WIDTH_MIN - 2.0).max(0.0);
+        let x = scale.x(bar.from).min(scale.width - MIN_BAR_WIDTH - 2.0).max(0.0);
         let end = bar.to.map_or(scale.width, |to| scale.x(to));
-        (x, end.max(x + WIDTH_MIN))
+        (x, end.max(x + MIN_BAR_WIDTH))
     };
     let mut clients: Vec<&str> = bars.iter().map(|bar| bar.client.as_str()).collect();
-    clients.sort_by_key(|name| natural(name));
+    clients.sort_by_key(|name| natural_sort_key(name));
     clients.dedup();
-    let mut places = vec![
-        Place { x: 0.0, width: 0.0, y: 0.0, letters: 0, ends: false, point: None };
-        bars.len()
-    ];
+    let mut positions =
+        vec![
+            BarLayout { x: 0.0, width: 0.0, y: 0.0, max_chars: 0, align_end: false, point: None };
+            bars.len()
+        ];
     let mut rows = Vec::new();
     let mut lanes = 0;
     for client in clients {
         // End time and index of each lane's last bar. A call that never returned overlaps later
         // ones.
         let mut ends: Vec<(u64, usize)> = Vec::new();
-        let head = top + lanes as f64 * LANE;
-        rows.push(Row { client: client.to_owned(), y: head + WORDS + BAR / 2.0, top: head });
+        let row_top = top + lanes as f64 * LANE_HEIGHT;
+        rows.push(ClientRow {
+            client: client.to_owned(),
+            y: row_top + LABEL_HEIGHT + BAR_HEIGHT / 2.0,
+            top: row_top,
+        });
         for (at, bar) in bars.iter().enumerate().filter(|(_, bar)| bar.client == client) {
             let (mut x, mut end) = edges(bar);
             // Compare times, not pixels, or widened short operations would look concurrent.
@@ -127,67 +132,71 @@ pub fn lay(bars: &[Bar], width: f64, top: f64) -> Picture {
             match free {
                 Some(lane) => {
                     // Clip the previous bar and its label.
-                    let before: &mut Place = &mut places[ends[lane].1];
-                    x = x.max(before.x + STEP);
-                    end = end.max(x + STEP);
+                    let before: &mut BarLayout = &mut positions[ends[lane].1];
+                    x = x.max(before.x + MIN_BAR_OFFSET);
+                    end = end.max(x + MIN_BAR_OFFSET);
                     before.width = before.width.min(x - before.x - 1.0);
-                    before.letters = ((x - before.x - STEP) / LETTER) as usize;
+                    before.max_chars = ((x - before.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize;
                     ends[lane] = (until, at);
                 }
                 None => ends.push((until, at)),
             }
-            let y = head + lane as f64 * LANE + WORDS;
-            let right = ((scale.width - x) / LETTER) as usize;
+            let y = row_top + lane as f64 * LANE_HEIGHT + LABEL_HEIGHT;
+            let right = ((scale.width - x) / CHAR_WIDTH) as usize;
             // A right-aligned label may extend back to the previous bar.
-            let before = places
+            let before = positions
                 .iter()
                 .zip(bars)
-                .filter(|(place, one)| one.client == *client && place.y == y)
-                .map(|(place, _)| place.x + place.width + place.letters.min(12) as f64 * LETTER)
+                .filter(|(position, one)| one.client == *client && position.y == y)
+                .map(|(position, _)| {
+                    position.x + position.width + position.max_chars.min(12) as f64 * CHAR_WIDTH
+                })
                 .fold(0.0, f64::max);
-            let left = ((end - before).max(0.0) / BOLD) as usize;
-            let wanted = bar.told.chars().count() + 2;
-            let ends = right < wanted && left > right;
-            let letters = if ends { left } else { right };
-            places[at] = Place { x, width: end - x, y, letters, ends, point: None };
+            let left = ((end - before).max(0.0) / BOLD_CHAR_WIDTH) as usize;
+            let needed = bar.label.chars().count() + 2;
+            let ends = right < needed && left > right;
+            let max_chars = if ends { left } else { right };
+            positions[at] =
+                BarLayout { x, width: end - x, y, max_chars, align_end: ends, point: None };
         }
         lanes += ends.len();
     }
-    let mut ordered: Vec<usize> = (0..bars.len()).filter(|at| bars[*at].number.is_some()).collect();
-    ordered.sort_by_key(|at| bars[*at].number);
-    let mut moment = 0;
+    let mut ordered: Vec<usize> = (0..bars.len()).filter(|at| bars[*at].order.is_some()).collect();
+    ordered.sort_by_key(|at| bars[*at].order);
+    let mut time = 0;
     for at in ordered {
         // Use the earliest linearization point that the order allows; it is never after the return.
-        moment = bars[at].from.max(moment).min(bars[at].to.unwrap_or(u64::MAX));
-        let place = &mut places[at];
-        let edge = (place.width / 2.0).min(RADIUS);
-        place.point = Some(scale.x(moment).clamp(place.x + edge, place.x + place.width - edge));
+        time = bars[at].from.max(time).min(bars[at].to.unwrap_or(u64::MAX));
+        let position = &mut positions[at];
+        let edge = (position.width / 2.0).min(POINT_RADIUS);
+        position.point =
+            Some(scale.x(time).clamp(position.x + edge, position.x + position.width - edge));
     }
     // Shift overlapping points left, and hide those that no longer touch their bar.
     let mut next = vec![f64::INFINITY; lanes];
-    for place in places.iter_mut().rev() {
-        let next = &mut next[((place.y - top) / LANE) as usize];
-        let point = place.point.map(|point| point.min(*next - 2.0 * RADIUS));
-        place.point = point.filter(|point| point + RADIUS > place.x);
-        *next = place.point.unwrap_or(*next);
+    for position in positions.iter_mut().rev() {
+        let next = &mut next[((position.y - top) / LANE_HEIGHT) as usize];
+        let point = position.point.map(|point| point.min(*next - 2.0 * POINT_RADIUS));
+        position.point = point.filter(|point| point + POINT_RADIUS > position.x);
+        *next = position.point.unwrap_or(*next);
     }
-    Picture { scale, rows, places, height: top + lanes as f64 * LANE + 8.0 }
+    HistoryLayout { scale, rows, positions, height: top + lanes as f64 * LANE_HEIGHT + 8.0 }
 }
 
 /// Sorts `c2` before `c10`.
-fn natural(name: &str) -> (String, u64) {
-    let letters = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
-    (letters.to_owned(), name[letters.len()..].parse().unwrap_or(0))
+fn natural_sort_key(name: &str) -> (String, u64) {
+    let prefix = name.trim_end_matches(|ch: char| ch.is_ascii_digit());
+    (prefix.to_owned(), name[prefix.len()..].parse().unwrap_or(0))
 }
 
 /// Truncates with an ellipsis, or to nothing if fewer than three characters fit.
 #[must_use]
-pub fn cut(words: &str, letters: usize) -> String {
-    let count = words.chars().count();
-    match letters {
-        _ if count <= letters => words.to_owned(),
+pub fn truncate(text: &str, max_chars: usize) -> String {
+    let count = text.chars().count();
+    match max_chars {
+        _ if count <= max_chars => text.to_owned(),
         0..=2 => String::new(),
-        _ => words.chars().take(letters - 1).chain(['…']).collect(),
+        _ => text.chars().take(max_chars - 1).chain(['…']).collect(),
     }
 }
 
@@ -195,42 +204,51 @@ pub fn cut(words: &str, letters: usize) -> String {
 mod tests {
     use super::*;
 
-    fn bar(client: &str, from: u64, to: Option<u64>, number: Option<u32>) -> Bar {
-        Bar { client: client.into(), from, to, number, told: "put 1".into(), ..Bar::default() }
+    fn bar(client: &str, from: u64, to: Option<u64>, order: Option<u32>) -> OperationBar {
+        OperationBar {
+            client: client.into(),
+            from,
+            to,
+            order,
+            label: "put 1".into(),
+            ..OperationBar::default()
+        }
     }
 
     #[test]
-    fn clients_have_rows_and_what_overlaps_lies_in_lanes() {
+    fn overlapping_operations_get_separate_lanes() {
         let bars = [
             bar("c10", 0, Some(100), Some(1)),
             bar("c2", 50, Some(150), Some(2)),
             bar("c2", 100, None, None),
             bar("c2", 160, Some(200), Some(3)),
         ];
-        let picture = lay(&bars, 600.0, 30.0);
-        let names: Vec<&str> = picture.rows.iter().map(|row| row.client.as_str()).collect();
+        let layout = lay_out(&bars, 600.0, 30.0);
+        let names: Vec<&str> = layout.rows.iter().map(|row| row.client.as_str()).collect();
         assert_eq!(names, ["c2", "c10"]);
-        let [first, second, open, third] = picture.places[..] else { panic!("four places") };
-        assert!((second.y - third.y).abs() < 0.1 && (open.y - second.y - LANE).abs() < 0.1);
-        assert!(first.y > open.y && picture.height > first.y + BAR);
+        let [first, second, open, third] = layout.positions[..] else { panic!("four places") };
+        assert!((second.y - third.y).abs() < 0.1 && (open.y - second.y - LANE_HEIGHT).abs() < 0.1);
+        assert!(first.y > open.y && layout.height > first.y + BAR_HEIGHT);
         assert!((open.x + open.width - 600.0).abs() < 0.1, "what stays open reaches the edge");
         // Labels extend to the next bar or to the edge.
-        assert_eq!(second.letters, ((third.x - second.x - STEP) / LETTER) as usize);
-        assert_eq!(third.letters, ((600.0 - third.x) / LETTER) as usize);
+        assert_eq!(second.max_chars, ((third.x - second.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize);
+        assert_eq!(third.max_chars, ((600.0 - third.x) / CHAR_WIDTH) as usize);
     }
 
     #[test]
-    fn what_a_client_does_one_after_the_other_lies_in_one_lane() {
-        let mut bars: Vec<Bar> =
+    fn sequential_operations_share_a_lane() {
+        let mut bars: Vec<OperationBar> =
             (0..60).map(|at| bar("c", at * 20, Some(at * 20 + 9), Some(at as u32))).collect();
         bars.push(bar("c", 90_000, Some(99_000), None));
-        let places = lay(&bars, 600.0, 0.0).places;
-        assert!(places.iter().all(|place| place.y == places[0].y));
-        for pair in places.windows(2) {
+        let positions = lay_out(&bars, 600.0, 0.0).positions;
+        assert!(positions.iter().all(|position| position.y == positions[0].y));
+        for pair in positions.windows(2) {
             assert!(pair[0].width > 0.0 && pair[0].x + pair[0].width < pair[1].x);
         }
         let overlap = [bar("c", 0, Some(30), None), bar("c", 10, Some(20), None)];
-        let [one, other] = lay(&overlap, 600.0, 0.0).places[..] else { panic!("two places") };
+        let [one, other] = lay_out(&overlap, 600.0, 0.0).positions[..] else {
+            panic!("two places")
+        };
         assert!(one.y < other.y, "two things at once lie in two lanes");
     }
 
@@ -241,27 +259,26 @@ mod tests {
             bar("b", 400, Some(600), Some(1)),
             bar("c", 500, None, Some(3)),
         ];
-        let picture = lay(&bars, 500.0, 0.0);
-        let points: Vec<f64> = picture.places.iter().filter_map(|place| place.point).collect();
-        for (place, point) in picture.places.iter().zip(&points) {
-            assert!(place.x < *point && *point < place.x + place.width);
+        let layout = lay_out(&bars, 500.0, 0.0);
+        let points: Vec<f64> =
+            layout.positions.iter().filter_map(|position| position.point).collect();
+        for (position, point) in layout.positions.iter().zip(&points) {
+            assert!(position.x < *point && *point < position.x + position.width);
         }
         assert!(points[1] <= points[0] + 9.1 && points[0] <= points[2] + 9.1);
     }
 
     #[test]
-    fn circles_of_a_lane_never_lie_over_each_other() {
+    fn points_in_a_lane_do_not_overlap() {
         let numbered = |count: u32| {
             let close = (0..count).map(|at| u64::from(at) * 20 + 40_000);
             let mut bars = vec![bar("c", 0, Some(9), Some(0))];
-            bars.extend(
-                close.zip(1..).map(|(at, number)| bar("c", at, Some(at + 9), Some(number))),
-            );
+            bars.extend(close.zip(1..).map(|(at, order)| bar("c", at, Some(at + 9), Some(order))));
             bars.push(bar("c", 90_000, Some(99_000), None));
             let points: Vec<f64> =
-                lay(&bars, 600.0, 28.0).places.iter().filter_map(|it| it.point).collect();
+                lay_out(&bars, 600.0, 28.0).positions.iter().filter_map(|it| it.point).collect();
             assert!(
-                points.windows(2).all(|two| two[1] - two[0] > 2.0 * RADIUS - 0.01),
+                points.windows(2).all(|two| two[1] - two[0] > 2.0 * POINT_RADIUS - 0.01),
                 "{points:?}"
             );
             points.len()
@@ -271,16 +288,16 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_history_and_one_moment_are_laid_out() {
-        assert!(lay(&[], 300.0, 20.0).places.is_empty());
-        let one = lay(&[bar("a", 7, Some(7), None)], 300.0, 20.0);
-        assert!(one.places[0].width >= WIDTH_MIN);
+    fn handles_empty_and_instantaneous_histories() {
+        assert!(lay_out(&[], 300.0, 20.0).positions.is_empty());
+        let one = lay_out(&[bar("a", 7, Some(7), None)], 300.0, 20.0);
+        assert!(one.positions[0].width >= MIN_BAR_WIDTH);
     }
 
     #[test]
-    fn words_are_cut_where_they_do_not_fit() {
-        assert_eq!(cut("put 12345", 20), "put 12345");
-        assert_eq!(cut("put 12345", 6), "put 1…");
-        assert_eq!(cut("put 12345", 2), "");
+    fn truncates_long_labels() {
+        assert_eq!(truncate("put 12345", 20), "put 12345");
+        assert_eq!(truncate("put 12345", 6), "put 1…");
+        assert_eq!(truncate("put 12345", 2), "");
     }
 }

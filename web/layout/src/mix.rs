@@ -1,77 +1,77 @@
 //! Preset fault combinations for the nemesis.
 
 #[derive(Debug)]
-pub struct Mix {
+pub struct FaultMix {
     pub name: &'static str,
     /// Scenario keywords, separated by spaces.
-    pub words: &'static str,
-    pub means: &'static str,
-    pub grouped: bool,
+    pub faults: &'static str,
+    pub description: &'static str,
+    pub replicated_only: bool,
     /// Appended for replicated stores; includes the leading space.
-    pub more: &'static str,
+    pub extra_faults: &'static str,
 }
 
-pub const MIXES: [Mix; 8] = [
-    Mix {
+pub const FAULT_MIXES: [FaultMix; 8] = [
+    FaultMix {
         name: "Crashes",
-        words: "crash pause",
-        means: "Nodes fall and come back, or stand still for a while: is what was acknowledged still there?",
-        grouped: false,
-        more: "",
+        faults: "crash pause",
+        description: "Nodes fall and come back, or stand still for a while: is what was acknowledged still there?",
+        replicated_only: false,
+        extra_faults: "",
     },
-    Mix {
+    FaultMix {
         name: "Cuts",
-        words: "cut one-way",
-        means: "The network falls apart, both ways or one way only: do two sides ever disagree?",
-        grouped: false,
-        more: "",
+        faults: "cut one-way",
+        description: "The network falls apart, both ways or one way only: do two sides ever disagree?",
+        replicated_only: false,
+        extra_faults: "",
     },
-    Mix {
+    FaultMix {
         name: "Slow and lossy wires",
-        words: "slow lose duplicate reorder",
-        means: "Messages come late, twice, in another order or never: is each applied once?",
-        grouped: false,
-        more: "",
+        faults: "slow lose duplicate reorder",
+        description: "Messages come late, twice, in another order or never: is each applied once?",
+        replicated_only: false,
+        extra_faults: "",
     },
-    Mix {
+    FaultMix {
         name: "Disks",
-        words: "wipe corrupt tear lie full crash",
-        means: "Disks are emptied, damaged, torn, full and lie, never more than can be borne: is anything acknowledged lost?",
-        grouped: false,
-        more: "",
+        faults: "wipe corrupt tear lie full crash",
+        description: "Disks are emptied, damaged, torn, full and lie, never more than can be borne: is anything acknowledged lost?",
+        replicated_only: false,
+        extra_faults: "",
     },
-    Mix {
+    FaultMix {
         name: "Clocks",
-        words: "skew jump pause",
-        means: "Wall clocks are set and nodes stand still: does anything trust the time too much?",
-        grouped: false,
-        more: "",
+        faults: "skew jump pause",
+        description: "Wall clocks are set and nodes stand still: does anything trust the time too much?",
+        replicated_only: false,
+        extra_faults: "",
     },
-    Mix {
+    FaultMix {
         name: "Members and transfers",
-        words: "members transfer campaign snapshot join leave crash",
-        means: "Members come and go, leaders hand over, logs give way to snapshots while nodes fall.",
-        grouped: true,
-        more: "",
+        faults: "members transfer campaign snapshot join leave crash",
+        description: "Members come and go, leaders hand over, logs give way to snapshots while nodes fall.",
+        replicated_only: true,
+        extra_faults: "",
     },
-    Mix {
+    FaultMix {
         name: "Everything",
-        words: "crash pause cut one-way lose duplicate reorder slow skew",
-        means: "All of it at once, drawn by the seed.",
-        grouped: false,
-        more: " transfer members snapshot",
+        faults: "crash pause cut one-way lose duplicate reorder slow skew",
+        description: "All of it at once, drawn by the seed.",
+        replicated_only: false,
+        extra_faults: " transfer members snapshot",
     },
-    Mix {
+    FaultMix {
         name: "A mix by the seed",
-        words: "mix",
-        means: "Each seed draws some of all troubles that there are: the days differ most.",
-        grouped: false,
-        more: "",
+        faults: "mix",
+        description: "Each seed draws some of all troubles that there are: the days differ most.",
+        replicated_only: false,
+        extra_faults: "",
     },
 ];
 
 #[must_use]
-pub fn words(mix: &Mix, grouped: bool) -> String {
-    let more = if grouped { mix.more } else { "" };
-    format!("{}{more}", mix.words)
+pub fn fault_keywords(mix: &FaultMix, replicated: bool) -> String {
+    let extra_faults = if replicated { mix.extra_faults } else { "" };
+    format!("{}{extra_faults}", mix.faults)
 }

@@ -2,11 +2,11 @@
 
 use std::f64::consts::TAU;
 
-use super::point::{Frame, Point};
+use super::point::{Point, Rect};
 use super::ring;
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Place {
+pub struct RingGeometry {
     pub center: Point,
     /// Radius of the ownership band's center line.
     pub radius: f64,
@@ -14,135 +14,138 @@ pub struct Place {
     pub band: f64,
     pub node_radius: f64,
     /// Minimum distance between node centers.
-    pub apart: f64,
+    pub spacing: f64,
     /// In input order.
-    pub nodes: Vec<Spot>,
-    pub roomy: bool,
+    pub nodes: Vec<NodePosition>,
+    pub show_labels: bool,
     /// The y above which the title is drawn.
     pub top: f64,
 }
 
-impl Place {
+impl RingGeometry {
     /// `None` if the name would overlap its neighbor's.
     #[must_use]
-    pub fn name_size(&self, name: &str) -> Option<f64> {
+    pub fn name_font_size(&self, name: &str) -> Option<f64> {
         let size = (self.node_radius * 0.62).clamp(7.0, 14.0);
-        (name.chars().count() as f64 * size * 0.62 < self.apart).then_some(size)
+        (name.chars().count() as f64 * size * 0.62 < self.spacing).then_some(size)
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Spot {
+pub struct NodePosition {
     pub at: Point,
     pub angle: f64,
-    pub words: Point,
+    pub label: Point,
     /// The label's SVG `text-anchor`.
     pub anchor: &'static str,
 }
 
 /// Width and height of a two-line node label.
-const WORDS: (f64, f64) = (68.0, 27.0);
+const LABEL_SIZE: (f64, f64) = (68.0, 27.0);
 
 /// Places nodes near `angles`, reserving `title` pixels on top. Labels go beside the nodes or above
 /// and below them, whichever leaves the larger ring, and are omitted if they would overlap.
 #[must_use]
-pub fn fit(frame: Frame, title: f64, wanted: &[f64]) -> Place {
+pub fn fit(frame: Rect, title: f64, angles: &[f64]) -> RingGeometry {
     let side = frame.width.min(frame.height - title);
-    if side >= 300.0 && wanted.len() <= 16 {
+    if side >= 300.0 && angles.len() <= 16 {
         let [beside, stacked] =
-            [false, true].map(|stacked| laid(frame, title, wanted, Some(stacked)));
+            [false, true].map(|stacked| lay_out(frame, title, angles, Some(stacked)));
         let is_larger = stacked.radius > beside.radius + 6.0;
-        let ways = if is_larger { [stacked, beside] } else { [beside, stacked] };
-        if let Some(place) = ways.into_iter().find(|it| !overlaps(&it.nodes, it.node_radius)) {
-            return place;
+        let candidates = if is_larger { [stacked, beside] } else { [beside, stacked] };
+        if let Some(geometry) =
+            candidates.into_iter().find(|it| !labels_overlap(&it.nodes, it.node_radius))
+        {
+            return geometry;
         }
     }
-    laid(frame, title, wanted, None)
+    lay_out(frame, title, angles, None)
 }
 
 /// Whether any label overlaps another label or node.
 #[must_use]
-pub fn overlaps(nodes: &[Spot], radius: f64) -> bool {
-    let (width, height) = WORDS;
-    let corner = |spot: &Spot| {
-        let before = match spot.anchor {
+pub fn labels_overlap(nodes: &[NodePosition], radius: f64) -> bool {
+    let (width, height) = LABEL_SIZE;
+    let corner = |node: &NodePosition| {
+        let before = match node.anchor {
             "start" => 0.0,
             "end" => width,
             _ => width / 2.0,
         };
-        Point::new(spot.words.x - before, spot.words.y - 10.0)
+        Point::new(node.label.x - before, node.label.y - 10.0)
     };
-    let meets = |one: &Spot, other: &Spot| {
+    let collides = |one: &NodePosition, other: &NodePosition| {
         let (here, there) = (corner(one), corner(other));
-        let words = (here.x - there.x).abs() < width && (here.y - there.y).abs() < height;
+        let label = (here.x - there.x).abs() < width && (here.y - there.y).abs() < height;
         let (x, y) = (other.at.x - here.x, other.at.y - here.y);
         let mark =
             (-radius..width + radius).contains(&x) && (-radius..height + radius).contains(&y);
-        words || mark
+        label || mark
     };
-    let mut places = nodes.iter().enumerate();
-    places
-        .any(|(at, one)| nodes.iter().enumerate().any(|(to, other)| to != at && meets(one, other)))
+    let mut indexed = nodes.iter().enumerate();
+    indexed.any(|(at, one)| {
+        nodes.iter().enumerate().any(|(to, other)| to != at && collides(one, other))
+    })
 }
 
 /// `stacked` is `None` for a layout without labels.
-fn laid(frame: Frame, title: f64, wanted: &[f64], stacked: Option<bool>) -> Place {
-    let count = wanted.len().max(1) as f64;
+fn lay_out(frame: Rect, title: f64, angles: &[f64], stacked: Option<bool>) -> RingGeometry {
+    let count = angles.len().max(1) as f64;
     let (width, height) = (frame.width, (frame.height - title).max(80.0));
     let side = width.min(height);
-    let roomy = stacked.is_some();
+    let show_labels = stacked.is_some();
     let by_size = (side * 0.052).clamp(9.0, 24.0);
     let node_radius = by_size.min(side * 0.36 * TAU / count * 0.38).max(5.0);
-    let aside = match stacked {
+    let margin_x = match stacked {
         Some(true) => node_radius.max(44.0) + 2.0,
         Some(false) => node_radius + 90.0,
         None => node_radius + 8.0,
     };
-    let above = if roomy { node_radius + 44.0 } else { node_radius + 8.0 };
-    let orbit = (height / 2.0 - above).min(width / 2.0 - aside);
+    let margin_y = if show_labels { node_radius + 44.0 } else { node_radius + 8.0 };
+    let orbit = (height / 2.0 - margin_y).min(width / 2.0 - margin_x);
     let band = (side * 0.036).clamp(7.0, 20.0);
     let radius = (orbit - node_radius - band * 0.5 - (side * 0.016).max(4.0)).max(16.0);
     let orbit = orbit.max(radius + band);
     let center = Point::new(frame.x + width / 2.0, frame.y + title + height / 2.0);
     // Only stacked labels need space between neighbors.
-    let words_between = if stacked == Some(true) { 44.0 } else { 8.0 };
-    let gap = (node_radius * 2.0 + words_between) / orbit;
-    let reach = orbit + node_radius + if roomy { 36.0 } else { 8.0 };
-    let top = (center.y - reach).max(frame.y + title);
-    let nodes = ring::spread(wanted, gap)
+    let label_gap = if stacked == Some(true) { 44.0 } else { 8.0 };
+    let gap = (node_radius * 2.0 + label_gap) / orbit;
+    let extent = orbit + node_radius + if show_labels { 36.0 } else { 8.0 };
+    let top = (center.y - extent).max(frame.y + title);
+    let nodes = ring::spread_angles(angles, gap)
         .into_iter()
         .map(|angle| {
             let at = center.polar(angle, orbit);
-            let (words, anchor) = beside(at, angle, node_radius, stacked == Some(true));
-            Spot { at, angle, words, anchor }
+            let (label, anchor) = label_position(at, angle, node_radius, stacked == Some(true));
+            NodePosition { at, angle, label, anchor }
         })
         .collect();
-    let apart = gap.min(TAU / count) * orbit;
-    Place { center, radius, band, node_radius, apart, nodes, roomy, top }
+    let spacing = gap.min(TAU / count) * orbit;
+    RingGeometry { center, radius, band, node_radius, spacing, nodes, show_labels, top }
 }
 
 /// Labels go outside the ring: to the side, or above or below when stacked or near the poles.
-fn beside(at: Point, angle: f64, node_radius: f64, stacked: bool) -> (Point, &'static str) {
+fn label_position(at: Point, angle: f64, node_radius: f64, stacked: bool) -> (Point, &'static str) {
     let (sin, cos) = (angle.sin(), angle.cos());
     if stacked || sin.abs() < 0.3 {
         let drop = if cos > 0.05 { -(node_radius + 24.0) } else { node_radius + 22.0 };
         return (Point::new(at.x, at.y + drop), "middle");
     }
-    let reach = node_radius + 15.0;
+    let extent = node_radius + 15.0;
     let anchor = if sin > 0.0 { "start" } else { "end" };
-    (Point::new(at.x + reach * sin.signum(), at.y - cos * 2.0 - 3.0), anchor)
+    (Point::new(at.x + extent * sin.signum(), at.y - cos * 2.0 - 3.0), anchor)
 }
 
 /// Positions for clients and controllers: the center for one, a small circle for more.
 #[must_use]
-pub fn inside(center: Point, radius: f64, count: usize) -> Vec<Point> {
+pub fn inner_positions(center: Point, radius: f64, count: usize) -> Vec<Point> {
     match count {
         0 => Vec::new(),
         1 => vec![center],
         _ => {
             let orbit = (radius * 0.34).clamp(11.0, 90.0);
             // Two nodes end up side by side, so that their names do not touch.
-            ring::evenly(count).into_iter().map(|angle| center.polar(angle, orbit)).collect()
+            ring::even_angles(count).into_iter().map(|angle| center.polar(angle, orbit)).collect()
         }
     }
 }
@@ -151,15 +154,15 @@ pub fn inside(center: Point, radius: f64, count: usize) -> Vec<Point> {
 mod tests {
     use super::*;
 
-    fn inside_frame(place: &Place, frame: Frame) {
-        for spot in &place.nodes {
+    fn assert_inside_frame(geometry: &RingGeometry, frame: Rect) {
+        for node in &geometry.nodes {
             assert!(
-                spot.at.x - place.node_radius >= frame.x
-                    && spot.at.x + place.node_radius <= frame.x + frame.width
+                node.at.x - geometry.node_radius >= frame.x
+                    && node.at.x + geometry.node_radius <= frame.x + frame.width
             );
             assert!(
-                spot.at.y - place.node_radius >= frame.y
-                    && spot.at.y + place.node_radius <= frame.y + frame.height
+                node.at.y - geometry.node_radius >= frame.y
+                    && node.at.y + geometry.node_radius <= frame.y + frame.height
             );
         }
     }
@@ -168,56 +171,57 @@ mod tests {
     fn nodes_stay_in_their_box_and_outside_the_ring() {
         for (width, height) in [(900.0, 560.0), (360.0, 320.0), (280.0, 180.0), (1600.0, 1000.0)] {
             for count in [1, 2, 4, 5, 12, 50] {
-                let frame = Frame { x: 10.0, y: 20.0, width, height };
-                let place = fit(frame, 28.0, &ring::evenly(count));
-                inside_frame(&place, frame);
-                for spot in &place.nodes {
-                    assert!(place.center.distance(spot.at) > place.radius);
+                let frame = Rect { x: 10.0, y: 20.0, width, height };
+                let geometry = fit(frame, 28.0, &ring::even_angles(count));
+                assert_inside_frame(&geometry, frame);
+                for node in &geometry.nodes {
+                    assert!(geometry.center.distance(node.at) > geometry.radius);
                 }
             }
         }
     }
 
     #[test]
-    fn words_at_nodes_lie_over_nothing() {
-        let mut worded = 0;
+    fn labels_do_not_overlap() {
+        let mut labeled = 0;
         for (width, height) in [(390.0, 460.0), (460.0, 700.0), (740.0, 560.0), (1600.0, 900.0)] {
             for count in 1..=16 {
-                let place =
-                    fit(Frame { x: 0.0, y: 0.0, width, height }, 46.0, &ring::evenly(count));
-                let clash = place.roomy && overlaps(&place.nodes, place.node_radius);
+                let geometry =
+                    fit(Rect { x: 0.0, y: 0.0, width, height }, 46.0, &ring::even_angles(count));
+                let clash =
+                    geometry.show_labels && labels_overlap(&geometry.nodes, geometry.node_radius);
                 assert!(!clash, "{count} nodes in {width} × {height}");
-                worded += usize::from(place.roomy);
+                labeled += usize::from(geometry.show_labels);
             }
         }
         // Guards against passing by omitting all labels.
-        assert!(worded > 30, "{worded} of 64 have words");
+        assert!(labeled > 30, "{labeled} of 64 have words");
     }
 
     #[test]
     fn nodes_do_not_overlap() {
-        let place =
-            fit(Frame { x: 0.0, y: 0.0, width: 900.0, height: 600.0 }, 28.0, &ring::evenly(50));
-        for (index, one) in place.nodes.iter().enumerate() {
-            for other in &place.nodes[index + 1..] {
-                assert!(one.at.distance(other.at) > place.node_radius * 1.9);
+        let geometry =
+            fit(Rect { x: 0.0, y: 0.0, width: 900.0, height: 600.0 }, 28.0, &ring::even_angles(50));
+        for (index, one) in geometry.nodes.iter().enumerate() {
+            for other in &geometry.nodes[index + 1..] {
+                assert!(one.at.distance(other.at) > geometry.node_radius * 1.9);
             }
         }
     }
 
     #[test]
-    fn words_stand_away_from_the_ring() {
-        let place =
-            fit(Frame { x: 0.0, y: 0.0, width: 900.0, height: 600.0 }, 28.0, &ring::evenly(4));
-        for spot in &place.nodes {
-            assert!(place.center.distance(spot.words) > place.center.distance(spot.at) - 4.0);
+    fn labels_are_outside_the_ring() {
+        let geometry =
+            fit(Rect { x: 0.0, y: 0.0, width: 900.0, height: 600.0 }, 28.0, &ring::even_angles(4));
+        for node in &geometry.nodes {
+            assert!(geometry.center.distance(node.label) > geometry.center.distance(node.at) - 4.0);
         }
     }
 
     #[test]
-    fn one_thing_inside_stands_in_the_middle() {
+    fn single_inner_node_is_centered() {
         let center = Point::new(5.0, 5.0);
-        assert_eq!(inside(center, 100.0, 1), [center]);
-        assert_eq!(inside(center, 100.0, 3).len(), 3);
+        assert_eq!(inner_positions(center, 100.0, 1), [center]);
+        assert_eq!(inner_positions(center, 100.0, 3).len(), 3);
     }
 }

@@ -1,12 +1,12 @@
 //! Compares placement strategies by load balance and data movement.
 
-use super::answer::row;
-use super::beside::{Cell, Figure, Mark, cells, compare};
-use super::chart::{Line, Measure, Plot};
-use super::yardstick::{ANSWERS, Curve, Yardstick};
+use super::answer::join_names;
+use super::beside::{ComparedMetric, MetricCell, Rank, find_cells, rank_cells};
+use super::chart::{AxisSpec, Plot, PlotSeries};
+use super::yardstick::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
 
-pub const PLACES: Yardstick = Yardstick {
-    heads: &[
+pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
+    primary: &[
         ("balance", "max/mean load"),
         ("moved", "keys moved"),
         ("moved-bytes", "data moved"),
@@ -16,85 +16,88 @@ pub const PLACES: Yardstick = Yardstick {
         ("memory", "memory"),
     ],
     curves: [
-        Curve("balance", "max/mean load", "", 1.0),
-        SPREAD,
-        Curve("moved", "keys moved", "%", 1.0),
+        CurveSpec("balance", "max/mean load", "", 1.0),
+        VARIATION_CURVE,
+        CurveSpec("moved", "keys moved", "%", 1.0),
     ],
-    answer: |asked| (!asked.is_told || asked.is_laid).then(|| of_places(asked.heads, asked.names)),
-    ..ANSWERS
+    summarize: |input| {
+        (!input.has_expectation_summary || input.has_overlay)
+            .then(|| summarize_placements(input.primary, input.names))
+    },
+    ..REQUEST_COMPARISON
 };
 
-pub const SPREAD: Curve = Curve("spread", "coefficient of variation", "", 1.0);
+pub const VARIATION_CURVE: CurveSpec = CurveSpec("spread", "coefficient of variation", "", 1.0);
 /// In theory, load variation falls with the square root of this parameter.
-pub const EVENS: &str = "vnodes";
+pub const VNODES_PARAMETER: &str = "vnodes";
 
 /// The standard term for a metric whose keyword differs from it.
 #[must_use]
-pub fn term(word: &str) -> Option<&'static str> {
-    PLACES.curves[..2].iter().find(|curve| curve.0 == word).map(|curve| curve.1)
+pub fn display_name(key: &str) -> Option<&'static str> {
+    PLACEMENT_COMPARISON.curves[..2].iter().find(|curve| curve.0 == key).map(|curve| curve.1)
 }
 
 /// Movement within a tenth of the minimum ties for best, because a node may get too few keys by
 /// chance.
-const NEARLY: i64 = 10;
+const TIE_DIVISOR: i64 = 10;
 
 /// Max/mean load, in millionths.
-const LOPSIDED: i64 = 2_000_000;
+const MAX_RANKED_IMBALANCE: i64 = 2_000_000;
 
 /// Excludes badly imbalanced placements: leaving all keys on one node moves none.
-pub(super) fn mark(heads: &mut [Figure]) {
-    let balance = cells(heads, "balance").to_vec();
-    let moved = heads.iter_mut().find(|figure| figure.word == "moved" && !balance.is_empty());
-    let Some(Figure { cells, .. }) = moved else { return };
-    let counted = |(cell, balance): (&Cell, &Cell)| {
-        let is_there = cell.is_there && balance.value <= LOPSIDED;
-        Cell { mark: None, is_there, ..cell.clone() }
+pub(super) fn rank_movement(primary: &mut [ComparedMetric]) {
+    let balance = find_cells(primary, "balance").to_vec();
+    let moved = primary.iter_mut().find(|metric| metric.name == "moved" && !balance.is_empty());
+    let Some(ComparedMetric { cells, .. }) = moved else { return };
+    let counted = |(cell, balance): (&MetricCell, &MetricCell)| {
+        let is_present = cell.is_present && balance.value <= MAX_RANKED_IMBALANCE;
+        MetricCell { rank: None, is_present, ..cell.clone() }
     };
-    let mut ranked: Vec<Cell> = cells.iter().zip(&balance).map(counted).collect();
-    compare(&mut ranked, false);
-    let values = || ranked.iter().filter(|it| it.is_there).map(|it| it.value);
-    let least = values().min().unwrap_or(0);
-    let is_near = |value: i64| value <= least + least / NEARLY;
+    let mut ranked: Vec<MetricCell> = cells.iter().zip(&balance).map(counted).collect();
+    rank_cells(&mut ranked, false);
+    let values = || ranked.iter().filter(|it| it.is_present).map(|it| it.value);
+    let min = values().min().unwrap_or(0);
+    let is_near = |value: i64| value <= min + min / TIE_DIVISOR;
     let differ = !values().all(is_near);
     for (cell, ranked) in cells.iter_mut().zip(&ranked) {
-        let mark = if is_near(ranked.value) { Some(Mark::Best) } else { ranked.mark };
-        cell.mark = mark.filter(|_| differ && ranked.is_there);
+        let rank = if is_near(ranked.value) { Some(Rank::Best) } else { ranked.rank };
+        cell.rank = rank.filter(|_| differ && ranked.is_present);
     }
 }
 
-fn of_places(heads: &[Figure], names: &[String]) -> String {
-    let best = heads.iter().filter_map(|figure| {
+fn summarize_placements(primary: &[ComparedMetric], names: &[String]) -> String {
+    let best = primary.iter().filter_map(|metric| {
         let marked =
-            figure.cells.iter().zip(names).filter(|(cell, _)| cell.mark == Some(Mark::Best));
+            metric.cells.iter().zip(names).filter(|(cell, _)| cell.rank == Some(Rank::Best));
         let (cells, best): (Vec<_>, Vec<&str>) =
             marked.map(|(cell, name)| (cell, name.as_str())).unzip();
-        let shown = &cells.first()?.shown;
-        let what = match figure.word.as_str() {
+        let formatted = &cells.first()?.formatted;
+        let label = match metric.name.as_str() {
             "balance" => "The most even load",
             "moved" => "The fewest keys moved",
             _ => return None,
         };
-        (best.len() <= 3).then(|| format!("{what}: {} with {shown}.", row(&best)))
+        (best.len() <= 3).then(|| format!("{label}: {} with {formatted}.", join_names(&best)))
     });
     best.take(2).collect::<Vec<_>>().join(" ")
 }
 
 /// Scatter plot of keys moved against balance; `None` unless both were measured.
 #[must_use]
-pub fn moved(heads: &[Figure], names: &[String]) -> Option<Plot> {
-    let find = |word: &str| heads.iter().find(|figure| figure.word == word);
+pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plot> {
+    let find = |key: &str| primary.iter().find(|metric| metric.name == key);
     let (moved, balance) = (find("moved")?, find("balance")?);
     let cells = names.iter().zip(&moved.cells).zip(&balance.cells).enumerate();
     let line = |(color, ((name, moved), balance)): (usize, ((&String, _), _))| {
-        let point = (Cell::number(moved), Some(Cell::number(balance)));
-        Line { name: name.clone(), color, points: vec![point] }
+        let point = (MetricCell::number(moved), Some(MetricCell::number(balance)));
+        PlotSeries { name: name.clone(), color, points: vec![point] }
     };
     Some(Plot {
         title: "Moved against balance: best at the lower left".to_owned(),
-        across: Measure { title: "keys moved", unit: "%", log: false },
-        up: Measure { title: "max/mean load", unit: "", log: false },
+        x_axis: AxisSpec { title: "keys moved", unit: "%", log: false },
+        y_axis: AxisSpec { title: "max/mean load", unit: "", log: false },
         lines: cells.map(line).collect(),
-        shades: Vec::new(),
+        shaded_ranges: Vec::new(),
         bands: Vec::new(),
     })
 }
@@ -102,43 +105,53 @@ pub fn moved(heads: &[Figure], names: &[String]) -> Option<Plot> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::beside::{Measured, side_by_side};
+    use crate::beside::{Measurement, compare_clusters};
 
-    fn marks(moved: [i64; 3], balance: [i64; 3]) -> Vec<Option<Mark>> {
-        let shown = moved.map(|it| it.to_string());
-        let metrics =
-            (0..3).flat_map(|column| {
-                let shown = &shown[column];
-                [("moved", moved[column]), ("balance", balance[column])]
-                    .map(|(word, value)| Measured { word, column, shown, value, means: "" })
-            });
-        let (heads, _) = side_by_side(metrics, 3, &PLACES, &[]);
-        cells(&heads, "moved").iter().map(|it| it.mark).collect()
+    fn ranks(moved: [i64; 3], balance: [i64; 3]) -> Vec<Option<Rank>> {
+        let formatted = moved.map(|it| it.to_string());
+        let metrics = (0..3).flat_map(|column| {
+            let formatted = &formatted[column];
+            [("moved", moved[column]), ("balance", balance[column])].map(|(key, value)| {
+                Measurement { name: key, column, formatted, value, description: "" }
+            })
+        });
+        let (primary, _) = compare_clusters(metrics, 3, &PLACEMENT_COMPARISON, &[]);
+        find_cells(&primary, "moved").iter().map(|it| it.rank).collect()
     }
 
     #[test]
-    fn who_moves_nothing_by_being_lopsided_is_not_the_best() {
-        let found = marks([0, 110_000, 890_000], [9_000_000, 1_100_000, 1_000_000]);
-        assert_eq!(found, [None, Some(Mark::Best), Some(Mark::Worst)]);
+    fn imbalanced_placement_is_unranked() {
+        let found = ranks([0, 110_000, 890_000], [9_000_000, 1_100_000, 1_000_000]);
+        assert_eq!(found, [None, Some(Rank::Best), Some(Rank::Worst)]);
     }
 
     #[test]
-    fn who_moves_a_little_less_is_no_better() {
-        let marks = |moved| marks(moved, [1_000_000; 3]);
-        assert_eq!(marks([106, 111, 890]), [Some(Mark::Best), Some(Mark::Best), Some(Mark::Worst)]);
-        assert_eq!(marks([106, 111, 112]), [None; 3]);
+    fn near_minimum_movement_ties() {
+        let ranks = |moved| ranks(moved, [1_000_000; 3]);
+        assert_eq!(ranks([106, 111, 890]), [Some(Rank::Best), Some(Rank::Best), Some(Rank::Worst)]);
+        assert_eq!(ranks([106, 111, 112]), [None; 3]);
     }
 
     #[test]
-    fn places_name_the_best_twice() {
-        let cell = |shown: &str, mark| Cell { shown: shown.into(), mark, ..Cell::default() };
-        let figure = |word: &str, cells| Figure { word: word.into(), head: "", means: "", cells };
-        let heads = [
-            figure("balance", vec![cell("1.2", None), cell("1.01", Some(Mark::Best))]),
-            figure("moved", vec![cell("9 %", Some(Mark::Best)), cell("80 %", Some(Mark::Worst))]),
+    fn summary_names_best_balance_and_movement() {
+        let cell = |formatted: &str, rank| MetricCell {
+            formatted: formatted.into(),
+            rank,
+            ..MetricCell::default()
+        };
+        let metric = |key: &str, cells| ComparedMetric {
+            name: key.into(),
+            header: "",
+            description: "",
+            cells,
+        };
+        let primary = [
+            metric("balance", vec![cell("1.2", None), cell("1.01", Some(Rank::Best))]),
+            metric("moved", vec![cell("9 %", Some(Rank::Best)), cell("80 %", Some(Rank::Worst))]),
         ];
         let names = ["ring", "maglev"].map(String::from);
-        let wanted = "The most even load: maglev with 1.01. The fewest keys moved: ring with 9 %.";
-        assert_eq!(of_places(&heads, &names), wanted);
+        let expected =
+            "The most even load: maglev with 1.01. The fewest keys moved: ring with 9 %.";
+        assert_eq!(summarize_placements(&primary, &names), expected);
     }
 }

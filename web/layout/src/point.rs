@@ -19,12 +19,12 @@ impl Point {
     /// angle grows clockwise.
     #[must_use]
     pub fn polar(self, angle: f64, radius: f64) -> Self {
-        let turned = angle - FRAC_PI_2;
-        Self::new(self.x + turned.cos() * radius, self.y + turned.sin() * radius)
+        let rotated = angle - FRAC_PI_2;
+        Self::new(self.x + rotated.cos() * radius, self.y + rotated.sin() * radius)
     }
 
     #[must_use]
-    pub fn toward(self, other: Self, t: f64) -> Self {
+    pub fn lerp(self, other: Self, t: f64) -> Self {
         Self::new(self.x + (other.x - self.x) * t, self.y + (other.y - self.y) * t)
     }
 
@@ -36,14 +36,14 @@ impl Point {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Frame {
+pub struct Rect {
     pub x: f64,
     pub y: f64,
     pub width: f64,
     pub height: f64,
 }
 
-impl Frame {
+impl Rect {
     #[must_use]
     pub fn center(self) -> Point {
         Point::new(self.x + self.width / 2.0, self.y + self.height / 2.0)
@@ -52,12 +52,15 @@ impl Frame {
 
 /// Splits an area into a grid of `count` cells, maximizing the shorter side of a cell.
 #[must_use]
-pub fn split(width: f64, height: f64, count: usize) -> Vec<Frame> {
+pub fn split_grid(width: f64, height: f64, count: usize) -> Vec<Rect> {
     if count == 0 {
         return Vec::new();
     }
     let columns = (1..=count)
-        .max_by(|&a, &b| side(width, height, count, a).total_cmp(&side(width, height, count, b)))
+        .max_by(|&a, &b| {
+            min_cell_side(width, height, count, a)
+                .total_cmp(&min_cell_side(width, height, count, b))
+        })
         .unwrap_or(1);
     let rows = count.div_ceil(columns);
     let (cell_width, cell_height) = (width / columns as f64, height / rows as f64);
@@ -66,7 +69,7 @@ pub fn split(width: f64, height: f64, count: usize) -> Vec<Frame> {
             let (row, column) = (index / columns, index % columns);
             let in_row = if row + 1 == rows { count - row * columns } else { columns };
             let indent = (columns - in_row) as f64 * cell_width / 2.0;
-            Frame {
+            Rect {
                 x: indent + column as f64 * cell_width,
                 y: row as f64 * cell_height,
                 width: cell_width,
@@ -76,25 +79,25 @@ pub fn split(width: f64, height: f64, count: usize) -> Vec<Frame> {
         .collect()
 }
 
-fn side(width: f64, height: f64, count: usize, columns: usize) -> f64 {
+fn min_cell_side(width: f64, height: f64, count: usize, columns: usize) -> f64 {
     (width / columns as f64).min(height / count.div_ceil(columns) as f64)
 }
 
 /// Maps a position in the 64-bit hash space to radians.
 #[must_use]
-pub fn angle(position: u64) -> f64 {
+pub fn ring_angle(position: u64) -> f64 {
     position as f64 / 18_446_744_073_709_551_616.0 * TAU
 }
 
 /// Rounds to a tenth of a pixel.
 #[must_use]
-pub fn short(value: f64) -> String {
-    fixed(value, 1)
+pub fn format_px(value: f64) -> String {
+    format_fixed(value, 1)
 }
 
 /// Formats without trailing zeros. The scaled value saturates at the range of `i64`.
 #[must_use]
-pub fn fixed(value: f64, decimals: u32) -> String {
+pub fn format_fixed(value: f64, decimals: u32) -> String {
     let mut text = String::with_capacity(8);
     push_fixed(&mut text, value, decimals);
     text
@@ -103,17 +106,17 @@ pub fn fixed(value: f64, decimals: u32) -> String {
 /// Appends like `format_fixed`. Paths contain thousands of numbers, for which `format!` is too
 /// slow.
 pub fn push_fixed(text: &mut String, value: f64, decimals: u32) {
-    let parts = (value * 10_i64.pow(decimals) as f64).round() as i64;
-    let (mut left, mut decimals) = (parts.unsigned_abs(), decimals as usize);
-    while decimals > 0 && left % 10 == 0 {
-        (left, decimals) = (left / 10, decimals - 1);
+    let scaled = (value * 10_i64.pow(decimals) as f64).round() as i64;
+    let (mut remaining, mut decimals) = (scaled.unsigned_abs(), decimals as usize);
+    while decimals > 0 && remaining % 10 == 0 {
+        (remaining, decimals) = (remaining / 10, decimals - 1);
     }
     let (mut digits, mut count) = ([0; 20], 0);
-    while left > 0 || count <= decimals {
-        digits[count] = b'0' + (left % 10) as u8;
-        (left, count) = (left / 10, count + 1);
+    while remaining > 0 || count <= decimals {
+        digits[count] = b'0' + (remaining % 10) as u8;
+        (remaining, count) = (remaining / 10, count + 1);
     }
-    if parts < 0 {
+    if scaled < 0 {
         text.push('-');
     }
     for at in (0..count).rev() {
@@ -129,10 +132,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_have_no_idle_decimals() {
-        let said = [0.0, -0.004, 0.05, -0.5, 12.0, 100.1, 3.256, f64::NAN].map(|it| fixed(it, 2));
-        assert_eq!(said, ["0", "0", "0.05", "-0.5", "12", "100.1", "3.26", "0"]);
-        assert_eq!(fixed(f64::NEG_INFINITY, 0), i64::MIN.to_string());
+    fn trims_trailing_zeros() {
+        let text =
+            [0.0, -0.004, 0.05, -0.5, 12.0, 100.1, 3.256, f64::NAN].map(|it| format_fixed(it, 2));
+        assert_eq!(text, ["0", "0", "0.05", "-0.5", "12", "100.1", "3.26", "0"]);
+        assert_eq!(format_fixed(f64::NEG_INFINITY, 0), i64::MIN.to_string());
     }
 
     #[test]
@@ -145,29 +149,29 @@ mod tests {
     }
 
     #[test]
-    fn two_boxes_stand_side_by_side_on_a_wide_stage_and_above_each_other_on_a_phone() {
-        let wide = split(1000.0, 500.0, 2);
+    fn grid_follows_aspect_ratio() {
+        let wide = split_grid(1000.0, 500.0, 2);
         assert_eq!((wide[0].y, wide[1].y), (0.0, 0.0));
-        let tall = split(360.0, 600.0, 2);
+        let tall = split_grid(360.0, 600.0, 2);
         assert_eq!((tall[0].x, tall[1].x), (0.0, 0.0));
-        assert!(split(10.0, 10.0, 0).is_empty());
+        assert!(split_grid(10.0, 10.0, 0).is_empty());
     }
 
     #[test]
     fn a_last_row_that_is_not_full_is_centered() {
-        let three = split(800.0, 800.0, 3);
+        let three = split_grid(800.0, 800.0, 3);
         assert_eq!(three.len(), 3);
         assert!(three[2].x > 0.0);
     }
 
     #[test]
-    fn short_numbers() {
-        assert_eq!(short(12.0), "12");
-        assert_eq!(short(12.345), "12.3");
-        assert_eq!(short(-0.04), "0");
-        assert_eq!(short(-0.25), "-0.3");
-        assert_eq!(fixed(1.5, 3), "1.5");
-        assert_eq!(fixed(1.005, 3), "1.005");
-        assert_eq!(fixed(f64::NAN, 1), "0");
+    fn rounds_to_fixed_precision() {
+        assert_eq!(format_px(12.0), "12");
+        assert_eq!(format_px(12.345), "12.3");
+        assert_eq!(format_px(-0.04), "0");
+        assert_eq!(format_px(-0.25), "-0.3");
+        assert_eq!(format_fixed(1.5, 3), "1.5");
+        assert_eq!(format_fixed(1.005, 3), "1.005");
+        assert_eq!(format_fixed(f64::NAN, 1), "0");
     }
 }

@@ -3,11 +3,11 @@
 use std::f64::consts::TAU;
 use std::fmt::Write as _;
 
-use super::point::{Point, angle, push_fixed, short};
+use super::point::{Point, format_px, push_fixed, ring_angle};
 
 /// A clockwise arc with one owner, in radians. The angles may lie outside `0..TAU`.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Slice {
+pub struct RingSlice {
     pub start: f64,
     pub end: f64,
     pub owner: usize,
@@ -16,18 +16,18 @@ pub struct Slice {
 /// `tokens` are (position, owner), sorted by position. Each token owns the arc that ends at it.
 /// Adjacent arcs with the same owner are merged.
 #[must_use]
-pub fn slices(points: &[(u64, usize)]) -> Vec<Slice> {
-    let Some(&(last, _)) = points.last() else { return Vec::new() };
-    if points.len() == 1 {
-        return vec![Slice { start: 0.0, end: TAU, owner: points[0].1 }];
+pub fn token_slices(tokens: &[(u64, usize)]) -> Vec<RingSlice> {
+    let Some(&(last, _)) = tokens.last() else { return Vec::new() };
+    if tokens.len() == 1 {
+        return vec![RingSlice { start: 0.0, end: TAU, owner: tokens[0].1 }];
     }
-    let mut result: Vec<Slice> = Vec::with_capacity(points.len());
-    let mut previous = angle(last) - TAU;
-    for &(position, owner) in points {
-        let end = angle(position);
+    let mut result: Vec<RingSlice> = Vec::with_capacity(tokens.len());
+    let mut previous = ring_angle(last) - TAU;
+    for &(position, owner) in tokens {
+        let end = ring_angle(position);
         match result.last_mut() {
             Some(slice) if slice.owner == owner => slice.end = end,
-            _ => result.push(Slice { start: previous, end, owner }),
+            _ => result.push(RingSlice { start: previous, end, owner }),
         }
         previous = end;
     }
@@ -36,45 +36,45 @@ pub fn slices(points: &[(u64, usize)]) -> Vec<Slice> {
 
 /// One slice per owner, proportional to its share.
 #[must_use]
-pub fn shared_slices(shares: &[u32]) -> Vec<Slice> {
-    let pieces: Vec<(usize, u32)> = shares.iter().copied().enumerate().collect();
-    piece_slices(&pieces)
+pub fn weighted_slices(shares: &[u32]) -> Vec<RingSlice> {
+    let partitions: Vec<(usize, u32)> = shares.iter().copied().enumerate().collect();
+    partition_slices(&partitions)
 }
 
 /// Consecutive slices from (owner, width) pairs.
 #[must_use]
-pub fn piece_slices(pieces: &[(usize, u32)]) -> Vec<Slice> {
-    let all: u64 = pieces.iter().map(|piece| u64::from(piece.1)).sum();
-    let part = TAU / all.max(1) as f64;
+pub fn partition_slices(partitions: &[(usize, u32)]) -> Vec<RingSlice> {
+    let total: u64 = partitions.iter().map(|partition| u64::from(partition.1)).sum();
+    let step = TAU / total.max(1) as f64;
     let mut end = 0.0;
-    let owned = pieces.iter().filter(|piece| piece.1 > 0);
+    let owned = partitions.iter().filter(|partition| partition.1 > 0);
     owned
         .map(|(owner, width)| {
             let start = end;
-            end += part * f64::from(*width);
-            Slice { start, end, owner: *owner }
+            end += step * f64::from(*width);
+            RingSlice { start, end, owner: *owner }
         })
         .collect()
 }
 
 /// The angle at `fraction` of the combined length of `owner`'s slices.
 #[must_use]
-pub fn along(slices: &[Slice], owner: usize, share: f64) -> f64 {
-    let own = || slices.iter().filter(|slice| slice.owner == owner);
-    let mut left = share * own().map(|slice| slice.end - slice.start).sum::<f64>();
-    for slice in own() {
+pub fn angle_within(slices: &[RingSlice], owner: usize, fraction: f64) -> f64 {
+    let owned = || slices.iter().filter(|slice| slice.owner == owner);
+    let mut remaining = fraction * owned().map(|slice| slice.end - slice.start).sum::<f64>();
+    for slice in owned() {
         let width = slice.end - slice.start;
-        if left <= width {
+        if remaining <= width {
             // Inset from the boundaries so that the owner is unambiguous.
-            return slice.start + width * 0.03 + left * 0.94;
+            return slice.start + width * 0.03 + remaining * 0.94;
         }
-        left -= width;
+        remaining -= width;
     }
-    own().next_back().map_or(0.0, |slice| slice.end)
+    owned().next_back().map_or(0.0, |slice| slice.end)
 }
 
 #[must_use]
-pub fn share(slices: &[Slice], owner: usize) -> f64 {
+pub fn owned_fraction(slices: &[RingSlice], owner: usize) -> f64 {
     slices
         .iter()
         .filter(|slice| slice.owner == owner)
@@ -84,16 +84,22 @@ pub fn share(slices: &[Slice], owner: usize) -> f64 {
 }
 
 #[must_use]
-pub fn band(slices: &[Slice], owner: usize, center: Point, inner: f64, outer: f64) -> String {
+pub fn band_path(
+    slices: &[RingSlice],
+    owner: usize,
+    center: Point,
+    inner: f64,
+    outer: f64,
+) -> String {
     let mut path = String::new();
     for slice in slices.iter().filter(|slice| slice.owner == owner) {
-        sector(&mut path, center, inner, outer, slice.start, slice.end);
+        push_sector(&mut path, center, inner, outer, slice.start, slice.end);
     }
     path
 }
 
 /// Appends one sector of a band to a path. A sector thinner than a twentieth of a pixel is left out.
-pub fn sector(path: &mut String, center: Point, inner: f64, outer: f64, start: f64, end: f64) {
+pub fn push_sector(path: &mut String, center: Point, inner: f64, outer: f64, start: f64, end: f64) {
     // A full circle needs a gap that survives rounding to two decimals, or SVG omits the arc.
     let end = end.min(start + TAU - 0.04 / outer.max(1.0));
     if (end - start) * outer < 0.05 {
@@ -120,18 +126,25 @@ pub fn sector(path: &mut String, center: Point, inner: f64, outer: f64, start: f
 }
 
 #[must_use]
-pub fn ticks(positions: &[u64], center: Point, inner: f64, outer: f64) -> String {
+pub fn ticks_path(positions: &[u64], center: Point, inner: f64, outer: f64) -> String {
     let mut path = String::with_capacity(positions.len() * 28);
     for &position in positions {
-        spoke(&mut path, center, angle(position), inner, outer);
+        push_spoke(&mut path, center, ring_angle(position), inner, outer);
     }
     path
 }
 
 /// Appends a radial line.
-pub fn spoke(path: &mut String, center: Point, angle: f64, inner: f64, outer: f64) {
+pub fn push_spoke(path: &mut String, center: Point, angle: f64, inner: f64, outer: f64) {
     let (a, b) = (center.polar(angle, inner), center.polar(angle, outer));
-    let _ = write!(path, "M{} {}L{} {}", short(a.x), short(a.y), short(b.x), short(b.y));
+    let _ = write!(
+        path,
+        "M{} {}L{} {}",
+        format_px(a.x),
+        format_px(a.y),
+        format_px(b.x),
+        format_px(b.y)
+    );
 }
 
 /// Size of the node color palette.
@@ -139,11 +152,18 @@ pub const HUES: usize = 12;
 
 /// One path per hue, for large clusters. Empty if slices average less than a pixel.
 #[must_use]
-pub fn bands_by_hue(slices: &[Slice], center: Point, inner: f64, outer: f64) -> [String; HUES] {
+pub fn bands_by_hue(slices: &[RingSlice], center: Point, inner: f64, outer: f64) -> [String; HUES] {
     let mut paths: [String; HUES] = Default::default();
     if slices.len() as f64 <= outer * TAU {
         for slice in slices {
-            sector(&mut paths[slice.owner % HUES], center, inner, outer, slice.start, slice.end);
+            push_sector(
+                &mut paths[slice.owner % HUES],
+                center,
+                inner,
+                outer,
+                slice.start,
+                slice.end,
+            );
         }
     }
     paths
@@ -152,20 +172,33 @@ pub fn bands_by_hue(slices: &[Slice], center: Point, inner: f64, outer: f64) -> 
 /// A circular histogram, clockwise from twelve o'clock. A bin of `max_weight` extends `depth`
 /// pixels inward from `radius`.
 #[must_use]
-pub fn density(weights: &[f64], center: Point, radius: f64, depth: f64, fullest: f64) -> String {
+pub fn density_path(
+    weights: &[f64],
+    center: Point,
+    radius: f64,
+    depth: f64,
+    max_weight: f64,
+) -> String {
     let mut path = String::new();
-    if weights.is_empty() || fullest <= 0.0 {
+    if weights.is_empty() || max_weight <= 0.0 {
         return path;
     }
-    let part = TAU / weights.len() as f64;
+    let step = TAU / weights.len() as f64;
     for (index, &weight) in weights.iter().enumerate() {
         if weight <= 0.0 {
             continue;
         }
-        let turn = part * (index as f64 + 0.5);
-        let length = (depth * (weight / fullest).min(1.0)).max(1.0);
-        let (a, b) = (center.polar(turn, radius), center.polar(turn, radius - length));
-        let _ = write!(path, "M{} {}L{} {}", short(a.x), short(a.y), short(b.x), short(b.y));
+        let bin_angle = step * (index as f64 + 0.5);
+        let length = (depth * (weight / max_weight).min(1.0)).max(1.0);
+        let (a, b) = (center.polar(bin_angle, radius), center.polar(bin_angle, radius - length));
+        let _ = write!(
+            path,
+            "M{} {}L{} {}",
+            format_px(a.x),
+            format_px(a.y),
+            format_px(b.x),
+            format_px(b.y)
+        );
     }
     path
 }
@@ -173,25 +206,26 @@ pub fn density(weights: &[f64], center: Point, radius: f64, depth: f64, fullest:
 /// Iteratively pushes neighbors `gap` apart, preserving their cyclic order. The gap is capped at
 /// even spacing.
 #[must_use]
-pub fn spread(wanted: &[f64], gap: f64) -> Vec<f64> {
-    let count = wanted.len();
+pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
+    let count = preferred.len();
     if count < 2 {
-        return wanted.to_vec();
+        return preferred.to_vec();
     }
     let gap = gap.min(TAU / count as f64 * 0.999);
     // Insertion sort; there are few nodes.
     let mut order: Vec<usize> = Vec::with_capacity(count);
     for index in 0..count {
-        let place = order.iter().take_while(|&&other| wanted[other] <= wanted[index]).count();
-        order.insert(place, index);
+        let rank = order.iter().take_while(|&&other| preferred[other] <= preferred[index]).count();
+        order.insert(rank, index);
     }
-    let mut angles: Vec<f64> = order.iter().map(|&index| wanted[index].rem_euclid(TAU)).collect();
+    let mut angles: Vec<f64> =
+        order.iter().map(|&index| preferred[index].rem_euclid(TAU)).collect();
     for _ in 0..200 {
         let mut moved = false;
         for left in 0..count {
             let right = (left + 1) % count;
-            let turn = if right == 0 { TAU } else { 0.0 };
-            let space = angles[right] + turn - angles[left];
+            let wrap = if right == 0 { TAU } else { 0.0 };
+            let space = angles[right] + wrap - angles[left];
             if space < gap - 1e-9 {
                 let push = (gap - space) / 2.0;
                 angles[left] -= push;
@@ -204,17 +238,17 @@ pub fn spread(wanted: &[f64], gap: f64) -> Vec<f64> {
         }
     }
     let mut result = vec![0.0; count];
-    for (place, &index) in order.iter().enumerate() {
-        result[index] = angles[place];
+    for (rank, &index) in order.iter().enumerate() {
+        result[index] = angles[rank];
     }
     result
 }
 
 /// Starts half a step clockwise from twelve o'clock.
 #[must_use]
-pub fn evenly(count: usize) -> Vec<f64> {
-    let part = TAU / count.max(1) as f64;
-    (0..count).map(|index| part * (index as f64 + 0.5)).collect()
+pub fn even_angles(count: usize) -> Vec<f64> {
+    let step = TAU / count.max(1) as f64;
+    (0..count).map(|index| step * (index as f64 + 0.5)).collect()
 }
 
 #[cfg(test)]
@@ -222,41 +256,41 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pieces_stand_in_their_order_and_keys_lie_in_those_of_their_owner() {
-        let slices = piece_slices(&[(0, 1), (1, 2), (0, 1), (2, 0)]);
+    fn partitions_keep_order_and_contain_their_keys() {
+        let slices = partition_slices(&[(0, 1), (1, 2), (0, 1), (2, 0)]);
         let owners: Vec<usize> = slices.iter().map(|slice| slice.owner).collect();
         assert_eq!(owners, [0, 1, 0]);
-        assert!((share(&slices, 0) - 0.5).abs() < 1e-9);
-        let first = along(&slices, 0, 0.1);
+        assert!((owned_fraction(&slices, 0) - 0.5).abs() < 1e-9);
+        let first = angle_within(&slices, 0, 0.1);
         assert!(first > slices[0].start && first < slices[0].end);
-        let last = along(&slices, 0, 0.9);
+        let last = angle_within(&slices, 0, 0.9);
         assert!(last > slices[2].start && last < slices[2].end);
     }
 
     #[test]
     fn slices_cover_the_circle_once() {
-        let points = [(1 << 62, 0), (1 << 63, 1), (3 << 62, 0), (u64::MAX, 2)];
-        let slices = slices(&points);
+        let tokens = [(1 << 62, 0), (1 << 63, 1), (3 << 62, 0), (u64::MAX, 2)];
+        let slices = token_slices(&tokens);
         let sum: f64 = slices.iter().map(|slice| slice.end - slice.start).sum();
         assert!((sum - TAU).abs() < 1e-9);
-        assert!((share(&slices, 0) - 0.5).abs() < 1e-9);
+        assert!((owned_fraction(&slices, 0) - 0.5).abs() < 1e-9);
     }
 
     #[test]
     fn one_point_owns_everything_and_none_owns_nothing() {
-        assert!((share(&slices(&[(42, 0)]), 0) - 1.0).abs() < 1e-9);
-        assert!(slices(&[]).is_empty());
-        assert!((share(&shared_slices(&[7; 5]), 3) - 0.2).abs() < 1e-9);
+        assert!((owned_fraction(&token_slices(&[(42, 0)]), 0) - 1.0).abs() < 1e-9);
+        assert!(token_slices(&[]).is_empty());
+        assert!((owned_fraction(&weighted_slices(&[7; 5]), 3) - 0.2).abs() < 1e-9);
     }
 
     #[test]
     fn neighbors_of_one_owner_are_one_slice() {
-        assert_eq!(slices(&[(1 << 60, 0), (1 << 61, 0), (1 << 62, 1)]).len(), 2);
+        assert_eq!(token_slices(&[(1 << 60, 0), (1 << 61, 0), (1 << 62, 1)]).len(), 2);
     }
 
     #[test]
     fn spread_keeps_the_order_and_the_gap() {
-        let result = spread(&[0.1, 0.11, 0.12, 6.2], 0.4);
+        let result = spread_angles(&[0.1, 0.11, 0.12, 6.2], 0.4);
         let mut sorted = result.clone();
         sorted.sort_by(f64::total_cmp);
         for pair in sorted.windows(2) {
@@ -268,16 +302,16 @@ mod tests {
 
     #[test]
     fn spread_of_too_many_is_even() {
-        let result = spread(&[0.0; 12], 1.0);
+        let result = spread_angles(&[0.0; 12], 1.0);
         assert_eq!(result.len(), 12);
     }
 
     #[test]
     fn paths_are_closed_bands() {
-        let path = band(&shared_slices(&[1, 1]), 1, Point::new(0.0, 0.0), 80.0, 100.0);
+        let path = band_path(&weighted_slices(&[1, 1]), 1, Point::new(0.0, 0.0), 80.0, 100.0);
         assert!(path.starts_with('M') && path.ends_with('Z'));
         assert!(!path.contains("NaN"));
-        assert!(density(&[0.0, 2.0], Point::default(), 50.0, 10.0, 2.0).starts_with('M'));
-        assert!(ticks(&[0, 5], Point::default(), 1.0, 2.0).len() > 8);
+        assert!(density_path(&[0.0, 2.0], Point::default(), 50.0, 10.0, 2.0).starts_with('M'));
+        assert!(ticks_path(&[0, 5], Point::default(), 1.0, 2.0).len() > 8);
     }
 }

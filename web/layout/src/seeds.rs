@@ -1,48 +1,48 @@
 //! The result grid of a seed sweep.
 
-pub const CELLS_MAX: usize = 1_000;
+pub const MAX_CELLS: usize = 1_000;
 /// Failing seeds shown beyond the first `MAX_CELLS`.
-pub const LATE_MAX: usize = 200;
+pub const MAX_EXTRA_FAILURES: usize = 200;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
-    Held,
+pub enum SeedStatus {
+    Passed,
     Failed,
     /// Some expectation was undecided.
     Unknown,
     /// Nothing failed, but some invariant was never exercised.
     Untested,
-    Ahead,
+    Pending,
 }
 
-impl Fate {
+impl SeedStatus {
     #[must_use]
-    pub fn looks(self) -> (&'static str, &'static str) {
+    pub fn class_and_symbol(self) -> (&'static str, &'static str) {
         match self {
-            Self::Held => ("good", ""),
+            Self::Passed => ("good", ""),
             Self::Failed => ("fault", "×"),
             Self::Unknown => ("waiting", "?"),
             Self::Untested => ("waiting", "–"),
-            Self::Ahead => ("ahead", ""),
+            Self::Pending => ("ahead", ""),
         }
     }
 }
 
 #[must_use]
-pub fn drawn(fates: &[Fate]) -> Vec<usize> {
-    let failing = |at: &usize| fates[*at] == Fate::Failed;
-    let late = (CELLS_MAX..fates.len()).filter(failing).take(LATE_MAX);
-    (0..fates.len().min(CELLS_MAX)).chain(late).collect()
+pub fn visible_indices(statuses: &[SeedStatus]) -> Vec<usize> {
+    let failing = |at: &usize| statuses[*at] == SeedStatus::Failed;
+    let late = (MAX_CELLS..statuses.len()).filter(failing).take(MAX_EXTRA_FAILURES);
+    (0..statuses.len().min(MAX_CELLS)).chain(late).collect()
 }
 
 /// Failure counts per expectation, in order of first occurrence.
 #[must_use]
-pub fn tally<'a>(broken: impl Iterator<Item = &'a String>) -> Vec<(String, usize)> {
+pub fn tally<'a>(failures: impl Iterator<Item = &'a String>) -> Vec<(String, usize)> {
     let mut counts: Vec<(String, usize)> = Vec::new();
-    for words in broken {
-        match counts.iter_mut().find(|(known, _)| known == words) {
+    for expectation in failures {
+        match counts.iter_mut().find(|(known, _)| known == expectation) {
             Some((_, count)) => *count += 1,
-            None => counts.push((words.clone(), 1)),
+            None => counts.push((expectation.clone(), 1)),
         }
     }
     counts
@@ -53,19 +53,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_fails_late_is_drawn_and_the_rest_is_not() {
-        let mut fates = vec![Fate::Held; 5_000];
-        assert_eq!(drawn(&fates[..7]), [0, 1, 2, 3, 4, 5, 6]);
-        fates[3_000] = Fate::Failed;
-        let cells = drawn(&fates);
-        assert_eq!((cells.len(), cells.last()), (CELLS_MAX + 1, Some(&3_000)));
-        fates.fill(Fate::Failed);
-        assert_eq!(drawn(&fates).len(), CELLS_MAX + LATE_MAX);
+    fn only_failures_are_shown_past_the_limit() {
+        let mut statuses = vec![SeedStatus::Passed; 5_000];
+        assert_eq!(visible_indices(&statuses[..7]), [0, 1, 2, 3, 4, 5, 6]);
+        statuses[3_000] = SeedStatus::Failed;
+        let cells = visible_indices(&statuses);
+        assert_eq!((cells.len(), cells.last()), (MAX_CELLS + 1, Some(&3_000)));
+        statuses.fill(SeedStatus::Failed);
+        assert_eq!(visible_indices(&statuses).len(), MAX_CELLS + MAX_EXTRA_FAILURES);
     }
 
     #[test]
     fn each_expectation_is_counted() {
-        let broken = ["a = 0", "b = 0", "a = 0"].map(String::from);
-        assert_eq!(tally(broken.iter()), [("a = 0".to_owned(), 2), ("b = 0".to_owned(), 1)]);
+        let failures = ["a = 0", "b = 0", "a = 0"].map(String::from);
+        assert_eq!(tally(failures.iter()), [("a = 0".to_owned(), 2), ("b = 0".to_owned(), 1)]);
     }
 }

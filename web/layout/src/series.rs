@@ -2,18 +2,18 @@
 
 use std::fmt::Write as _;
 
-use super::point::short;
-use super::timeline::Scale;
+use super::point::format_px;
+use super::timeline::TimeScale;
 
 /// Maps `low..=high` upward over `height` pixels.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Rise {
+pub struct ValueScale {
     pub low: f64,
     pub high: f64,
     pub height: f64,
 }
 
-impl Rise {
+impl ValueScale {
     /// A scale from zero to a round upper bound of `values`.
     #[must_use]
     pub fn fit(values: impl Iterator<Item = f64>, height: f64) -> Self {
@@ -24,8 +24,8 @@ impl Rise {
     /// In pixels from the top.
     #[must_use]
     pub fn y(self, value: f64) -> f64 {
-        let share = (value - self.low) / (self.high - self.low).max(f64::MIN_POSITIVE);
-        self.height * (1.0 - share.clamp(0.0, 1.0))
+        let fraction = (value - self.low) / (self.high - self.low).max(f64::MIN_POSITIVE);
+        self.height * (1.0 - fraction.clamp(0.0, 1.0))
     }
 }
 
@@ -47,7 +47,7 @@ pub fn round_up(value: f64) -> f64 {
 /// A step line, without interpolation. Points in one pixel column are reduced to their maximum,
 /// minimum and last value.
 #[must_use]
-pub fn steps(points: &[(u64, f64)], scale: Scale, rise: Rise) -> String {
+pub fn step_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -> String {
     let mut path = String::new();
     let mut pen = 'M';
     let mut index = 0;
@@ -65,30 +65,30 @@ pub fn steps(points: &[(u64, f64)], scale: Scale, rise: Rise) -> String {
             continue;
         }
         if pen == 'M' {
-            let _ = write!(path, "M{} {}", short(x), short(rise.y(last)));
+            let _ = write!(path, "M{} {}", format_px(x), format_px(y_scale.y(last)));
             pen = 'L';
         } else {
-            let _ = write!(path, "H{}", short(x));
+            let _ = write!(path, "H{}", format_px(x));
         }
         if high > low {
-            let _ = write!(path, "V{}V{}", short(rise.y(high)), short(rise.y(low)));
+            let _ = write!(path, "V{}V{}", format_px(y_scale.y(high)), format_px(y_scale.y(low)));
         }
-        let _ = write!(path, "V{}", short(rise.y(last)));
+        let _ = write!(path, "V{}", format_px(y_scale.y(last)));
     }
     path
 }
 
 /// The area between `step_path` and zero.
 #[must_use]
-pub fn area(points: &[(u64, f64)], scale: Scale, rise: Rise) -> String {
-    let line = steps(points, scale, rise);
+pub fn area_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -> String {
+    let line = step_path(points, scale, y_scale);
     let (Some(first), Some(last)) = (points.first(), points.last()) else { return String::new() };
     if line.is_empty() {
         return line;
     }
-    let base = rise.y(0.0);
+    let base = y_scale.y(0.0);
     let (left, right) = (scale.x(first.0).max(0.0), scale.x(last.0).min(scale.width));
-    format!("{line}H{}V{}H{}Z", short(right), short(base), short(left))
+    format!("{line}H{}V{}H{}Z", format_px(right), format_px(base), format_px(left))
 }
 
 /// The value of the last point at or before `time`.
@@ -106,20 +106,23 @@ mod tests {
 
     #[test]
     fn a_line_steps_and_never_slopes() {
-        let scale = Scale::new(0, 1000, 100.0);
-        let rise = Rise::fit(POINTS.iter().map(|point| point.1), 50.0);
-        assert_eq!(rise.high, 10.0);
-        assert_eq!(steps(&POINTS, scale, rise), "M0 50V50H50V0H100V25");
-        assert!(area(&POINTS, scale, rise).ends_with('Z'));
-        assert_eq!(area(&[], scale, rise), "");
+        let scale = TimeScale::new(0, 1000, 100.0);
+        let y_scale = ValueScale::fit(POINTS.iter().map(|point| point.1), 50.0);
+        assert_eq!(y_scale.high, 10.0);
+        assert_eq!(step_path(&POINTS, scale, y_scale), "M0 50V50H50V0H100V25");
+        assert!(area_path(&POINTS, scale, y_scale).ends_with('Z'));
+        assert_eq!(area_path(&[], scale, y_scale), "");
     }
 
     #[test]
     fn a_crowded_column_keeps_its_extremes() {
         let points: Vec<(u64, f64)> =
             (0..1000).map(|index| (index, f64::from(index as u32 % 7))).collect();
-        let path =
-            steps(&points, Scale::new(0, 1000, 10.0), Rise { low: 0.0, high: 6.0, height: 60.0 });
+        let path = step_path(
+            &points,
+            TimeScale::new(0, 1000, 10.0),
+            ValueScale { low: 0.0, high: 6.0, height: 60.0 },
+        );
         assert!(path.len() < 600);
         assert!(path.contains("V0V60"));
     }
@@ -132,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn tops_are_round() {
+    fn rounds_upper_bound() {
         assert_eq!(round_up(0.0), 1.0);
         assert_eq!(round_up(17.0), 20.0);
         assert_eq!(round_up(100.0), 100.0);

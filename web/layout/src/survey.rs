@@ -2,28 +2,28 @@
 
 use std::fmt::Write as _;
 
-use super::point::{Frame, Point, short};
+use super::point::{Point, Rect, format_px};
 
 /// Larger partition maps are sampled.
-pub const CELLS_MAX: usize = 4_096;
+pub const MAX_CELLS: usize = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Lens {
+pub struct RingZoom {
     pub zoom: f64,
     /// The angle in focus.
     pub angle: f64,
 }
 
-impl Default for Lens {
+impl Default for RingZoom {
     fn default() -> Self {
         Self { zoom: 1.0, angle: 0.0 }
     }
 }
 
-impl Lens {
+impl RingZoom {
     /// Zooms toward `angle`, between 1× and 512×.
     #[must_use]
-    pub fn closer(self, factor: f64, angle: f64) -> Self {
+    pub fn zoom_by(self, factor: f64, angle: f64) -> Self {
         let zoom = (self.zoom * factor).clamp(1.0, 512.0);
         // Reset the focus when fully zoomed out.
         if zoom < 1.01 { Self::default() } else { Self { zoom, angle } }
@@ -31,21 +31,21 @@ impl Lens {
 
     /// The center and radius of the zoomed ring.
     #[must_use]
-    pub fn on(self, center: Point, radius: f64) -> (Point, f64) {
-        let large = radius * self.zoom;
+    pub fn apply(self, center: Point, radius: f64) -> (Point, f64) {
+        let zoomed_radius = radius * self.zoom;
         // The focus moves toward the center as the zoom grows.
-        let held = center.polar(self.angle, radius / self.zoom.max(1.0));
-        let rim = Point::default().polar(self.angle, large);
+        let focus = center.polar(self.angle, radius / self.zoom.max(1.0));
+        let rim = Point::default().polar(self.angle, zoomed_radius);
         if self.zoom <= 1.0 {
             return (center, radius);
         }
-        (Point::new(held.x - rim.x, held.y - rim.y), large)
+        (Point::new(focus.x - rim.x, focus.y - rim.y), zoomed_radius)
     }
 }
 
 /// The column count that makes cells roughly square.
 #[must_use]
-pub fn columns(count: usize, frame: Frame) -> usize {
+pub fn columns(count: usize, frame: Rect) -> usize {
     let mut columns = 1;
     while columns < count
         && frame.width / columns as f64 > frame.height / count.div_ceil(columns) as f64
@@ -57,7 +57,7 @@ pub fn columns(count: usize, frame: Frame) -> usize {
 
 /// One path for all of `owner`'s cells, merging horizontal runs.
 #[must_use]
-pub fn cells(owners: &[usize], owner: usize, columns: usize, frame: Frame) -> String {
+pub fn cells_path(owners: &[usize], owner: usize, columns: usize, frame: Rect) -> String {
     let rows = owners.len().div_ceil(columns.max(1)).max(1);
     let (width, height) = (frame.width / columns.max(1) as f64, frame.height / rows as f64);
     let gap = if width > 6.0 { 1.0 } else { 0.0 };
@@ -70,11 +70,11 @@ pub fn cells(owners: &[usize], owner: usize, columns: usize, frame: Frame) -> St
                 let _ = write!(
                     path,
                     "M{} {}h{}v{}h-{}z",
-                    short(frame.x + at as f64 * width),
-                    short(frame.y + row as f64 * height),
-                    short(run as f64 * width - gap),
-                    short(height - gap),
-                    short(run as f64 * width - gap),
+                    format_px(frame.x + at as f64 * width),
+                    format_px(frame.y + row as f64 * height),
+                    format_px(run as f64 * width - gap),
+                    format_px(height - gap),
+                    format_px(run as f64 * width - gap),
                 );
             }
             at += run.max(1);
@@ -84,7 +84,7 @@ pub fn cells(owners: &[usize], owner: usize, columns: usize, frame: Frame) -> St
 }
 
 #[must_use]
-pub fn cell_at(point: Point, count: usize, columns: usize, frame: Frame) -> Option<usize> {
+pub fn cell_at(point: Point, count: usize, columns: usize, frame: Rect) -> Option<usize> {
     let rows = count.div_ceil(columns.max(1)).max(1);
     let column = ((point.x - frame.x) / frame.width * columns as f64).floor();
     let row = ((point.y - frame.y) / frame.height * rows as f64).floor();
@@ -95,16 +95,16 @@ pub fn cell_at(point: Point, count: usize, columns: usize, frame: Frame) -> Opti
 
 /// Bottom-aligned bars, scaled so that the largest fills the frame's height.
 #[must_use]
-pub fn bars(amounts: &[u32], frame: Frame) -> Vec<Frame> {
-    let most = f64::from(amounts.iter().copied().max().unwrap_or(0).max(1));
-    let width = frame.width / amounts.len().max(1) as f64;
+pub fn bars(values: &[u32], frame: Rect) -> Vec<Rect> {
+    let max = f64::from(values.iter().copied().max().unwrap_or(0).max(1));
+    let width = frame.width / values.len().max(1) as f64;
     let gap = if width > 10.0 { (width * 0.18).min(8.0) } else { 0.0 };
-    amounts
+    values
         .iter()
         .enumerate()
-        .map(|(at, amount)| {
-            let height = (f64::from(*amount) / most * frame.height).max(1.0);
-            Frame {
+        .map(|(at, value)| {
+            let height = (f64::from(*value) / max * frame.height).max(1.0);
+            Rect {
                 x: frame.x + at as f64 * width + gap / 2.0,
                 y: frame.y + frame.height - height,
                 width: (width - gap).max(0.5),
@@ -116,7 +116,7 @@ pub fn bars(amounts: &[u32], frame: Frame) -> Vec<Frame> {
 
 /// The angle of `point` as a fraction of a turn, clockwise from twelve o'clock.
 #[must_use]
-pub fn turn_of(point: Point, center: Point) -> f64 {
+pub fn turn_fraction(point: Point, center: Point) -> f64 {
     let (x, y) = (point.x - center.x, point.y - center.y);
     // Bisect within the half circle that contains the point.
     let (mut low, mut high) = (0.0, 1.0);
@@ -136,27 +136,27 @@ pub fn turn_of(point: Point, center: Point) -> f64 {
 
 /// Index of the nearest position on the 64-bit ring. The input need not be sorted.
 #[must_use]
-pub fn nearest(positions: impl Iterator<Item = u64>, wanted: u64) -> Option<usize> {
-    let apart = |one: u64| one.wrapping_sub(wanted).min(wanted.wrapping_sub(one));
-    positions.enumerate().min_by_key(|(_, position)| apart(*position)).map(|(at, _)| at)
+pub fn nearest(positions: impl Iterator<Item = u64>, target: u64) -> Option<usize> {
+    let distance = |one: u64| one.wrapping_sub(target).min(target.wrapping_sub(one));
+    positions.enumerate().min_by_key(|(_, position)| distance(*position)).map(|(at, _)| at)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const BOX: Frame = Frame { x: 10.0, y: 20.0, width: 100.0, height: 50.0 };
+    const BOX: Rect = Rect { x: 10.0, y: 20.0, width: 100.0, height: 50.0 };
 
     #[test]
-    fn a_lens_comes_closer_and_goes_back_to_the_whole() {
-        let lens = Lens::default().closer(4.0, 1.0);
-        assert_eq!(lens, Lens { zoom: 4.0, angle: 1.0 });
-        assert_eq!(lens.closer(0.01, 2.0), Lens::default());
+    fn zooms_in_and_resets() {
+        let lens = RingZoom::default().zoom_by(4.0, 1.0);
+        assert_eq!(lens, RingZoom { zoom: 4.0, angle: 1.0 });
+        assert_eq!(lens.zoom_by(0.01, 2.0), RingZoom::default());
         let center = Point::new(50.0, 50.0);
-        assert_eq!(Lens::default().on(center, 30.0), (center, 30.0));
-        let (far, large) = lens.on(center, 30.0);
-        let rim = far.polar(1.0, large);
-        assert_eq!(large, 120.0);
+        assert_eq!(RingZoom::default().apply(center, 30.0), (center, 30.0));
+        let (far, zoomed_radius) = lens.apply(center, 30.0);
+        let rim = far.polar(1.0, zoomed_radius);
+        assert_eq!(zoomed_radius, 120.0);
         assert!(rim.distance(center) < 8.0, "the rim that is looked at comes to the middle");
     }
 
@@ -164,7 +164,7 @@ mod tests {
     fn a_map_fills_its_box_and_joins_runs() {
         assert_eq!(columns(8, BOX), 4);
         let owners = [0, 0, 1, 0, 1, 1, 1, 1];
-        assert_eq!(cells(&owners, 1, 4, BOX), "M60 20h24v24h-24zM10 45h99v24h-99z");
+        assert_eq!(cells_path(&owners, 1, 4, BOX), "M60 20h24v24h-24zM10 45h99v24h-99z");
         assert_eq!(cell_at(Point::new(12.0, 46.0), 8, 4, BOX), Some(4));
         assert_eq!(cell_at(Point::new(9.0, 46.0), 8, 4, BOX), None);
         assert_eq!(cell_at(Point::new(109.0, 69.0), 7, 4, BOX), None);
@@ -179,17 +179,17 @@ mod tests {
     }
 
     #[test]
-    fn a_turn_is_read_off_a_point() {
+    fn computes_turn_fraction() {
         let middle = Point::new(5.0, 5.0);
         for (x, y, turn) in [(6.0, 4.0, 0.125), (6.0, 5.0, 0.25), (5.0, 9.0, 0.5), (4.0, 5.0, 0.75)]
         {
-            let read = turn_of(Point::new(x, y), middle);
+            let read = turn_fraction(Point::new(x, y), middle);
             assert!((read - turn).abs() < 1e-6, "{x} {y}: {read}");
         }
     }
 
     #[test]
-    fn the_nearest_lies_across_zero_too() {
+    fn nearest_wraps_around() {
         assert_eq!(nearest([5, u64::MAX - 1, 1 << 60].into_iter(), u64::MAX), Some(1));
         assert_eq!(nearest([9, 5].into_iter(), 2), Some(1));
         assert_eq!(nearest([].into_iter(), 2), None);

@@ -4,13 +4,13 @@ use super::{point, unit};
 
 /// Maps `start..=end`, in microseconds, onto `width` pixels.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Scale {
+pub struct TimeScale {
     pub start: f64,
     pub end: f64,
     pub width: f64,
 }
 
-impl Scale {
+impl TimeScale {
     /// Widens the scale to at least one microsecond and one pixel.
     #[must_use]
     pub fn new(start: u64, end: u64, width: f64) -> Self {
@@ -26,12 +26,12 @@ impl Scale {
     /// Clamps to the scale's range.
     #[must_use]
     pub fn time(self, x: f64) -> u64 {
-        let share = (x / self.width).clamp(0.0, 1.0);
-        (self.start + share * (self.end - self.start)).round() as u64
+        let fraction = (x / self.width).clamp(0.0, 1.0);
+        (self.start + fraction * (self.end - self.start)).round() as u64
     }
 
     #[must_use]
-    pub fn holds(self, time: u64) -> bool {
+    pub fn contains(self, time: u64) -> bool {
         self.start <= time as f64 && time as f64 <= self.end
     }
 
@@ -39,9 +39,9 @@ impl Scale {
     #[must_use]
     pub fn zoom(self, x: f64, factor: f64, limit: u64) -> (u64, u64) {
         let limit = limit.max(1) as f64;
-        let held = self.start + (x / self.width).clamp(0.0, 1.0) * (self.end - self.start);
+        let anchor = self.start + (x / self.width).clamp(0.0, 1.0) * (self.end - self.start);
         let span = ((self.end - self.start) / factor).clamp(50.0_f64.min(limit), limit);
-        let start = (held - (x / self.width) * span).clamp(0.0, (limit - span).max(0.0));
+        let start = (anchor - (x / self.width) * span).clamp(0.0, (limit - span).max(0.0));
         (start.round() as u64, (start + span).round() as u64)
     }
 }
@@ -54,34 +54,34 @@ pub struct Tick {
 
 /// Ticks at round times, at least `gap` pixels apart.
 #[must_use]
-pub fn ticks(scale: Scale, gap: f64) -> Vec<Tick> {
-    let step = step((scale.end - scale.start) / (scale.width / gap).max(1.0));
+pub fn ticks(scale: TimeScale, gap: f64) -> Vec<Tick> {
+    let step = round_step((scale.end - scale.start) / (scale.width / gap).max(1.0));
     let first = (scale.start / step).ceil() as u64;
     let last = (scale.end / step).floor() as u64;
     (first..=last.min(first + 200))
         .map(|index| {
-            let moment = (index as f64 * step).round();
-            let label = match moment {
+            let time = (index as f64 * step).round();
+            let label = match time {
                 0.0 => "0".to_owned(),
                 // Use enough decimals to distinguish adjacent ticks.
                 1e6.. => {
                     let decimals = (0..6).find(|places| step * 10_f64.powi(*places) >= 1e6);
-                    format!("{} s", point::fixed(moment / 1e6, decimals.unwrap_or(6) as u32))
+                    format!("{} s", point::format_fixed(time / 1e6, decimals.unwrap_or(6) as u32))
                 }
-                _ => unit::time(moment),
+                _ => unit::time(time),
             };
-            Tick { x: scale.x(moment as u64), label }
+            Tick { x: scale.x(time as u64), label }
         })
         .collect()
 }
 
 /// Rounds up to 1, 2 or 5 times a power of ten, and to at least 1.
 #[must_use]
-pub fn step(least: f64) -> f64 {
-    let least = least.max(1.0);
-    let power = crate::decade(least);
+pub fn round_step(min: f64) -> f64 {
+    let min = min.max(1.0);
+    let power = crate::decade(min);
     for factor in [1.0, 2.0, 5.0, 10.0] {
-        if factor * power >= least * 0.999 {
+        if factor * power >= min * 0.999 {
             return factor * power;
         }
     }
@@ -90,7 +90,7 @@ pub fn step(least: f64) -> f64 {
 
 /// Consecutive marks that are too close to draw separately.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Crowd {
+pub struct MarkGroup {
     pub x: f64,
     pub width: f64,
     /// Index of the first mark.
@@ -100,19 +100,19 @@ pub struct Crowd {
 
 /// Groups marks closer than `gap` pixels. `times` must be sorted.
 #[must_use]
-pub fn crowds(times: &[u64], scale: Scale, gap: f64) -> Vec<Crowd> {
-    let mut result: Vec<Crowd> = Vec::new();
+pub fn group_marks(times: &[u64], scale: TimeScale, gap: f64) -> Vec<MarkGroup> {
+    let mut result: Vec<MarkGroup> = Vec::new();
     for (index, &time) in times.iter().enumerate() {
-        if !scale.holds(time) {
+        if !scale.contains(time) {
             continue;
         }
         let x = scale.x(time);
         match result.last_mut() {
-            Some(crowd) if x - (crowd.x + crowd.width) < gap && x - crowd.x < gap * 3.0 => {
-                crowd.width = x - crowd.x;
-                crowd.count += 1;
+            Some(group) if x - (group.x + group.width) < gap && x - group.x < gap * 3.0 => {
+                group.width = x - group.x;
+                group.count += 1;
             }
-            _ => result.push(Crowd { x, width: 0.0, first: index, count: 1 }),
+            _ => result.push(MarkGroup { x, width: 0.0, first: index, count: 1 }),
         }
     }
     result
@@ -120,7 +120,7 @@ pub fn crowds(times: &[u64], scale: Scale, gap: f64) -> Vec<Crowd> {
 
 /// Whether each label, starting at its x, ends before the next mark or `end`.
 #[must_use]
-pub fn fitting(xs: &[f64], widths: &[f64], end: f64) -> Vec<bool> {
+pub fn labels_fit(xs: &[f64], widths: &[f64], end: f64) -> Vec<bool> {
     let next = xs.iter().skip(1).copied().chain([end]);
     xs.iter().zip(widths).zip(next).map(|((&x, &width), next)| x + width <= next).collect()
 }
@@ -130,8 +130,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pixels_and_moments_are_inverse() {
-        let scale = Scale::new(0, 10_000_000, 500.0);
+    fn pixel_mapping_round_trips() {
+        let scale = TimeScale::new(0, 10_000_000, 500.0);
         assert_eq!(scale.x(5_000_000), 250.0);
         assert_eq!(scale.time(250.0), 5_000_000);
         assert_eq!(scale.time(-9.0), 0);
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn ticks_are_round() {
-        let labels: Vec<String> = ticks(Scale::new(0, 10_000_000, 600.0), 100.0)
+        let labels: Vec<String> = ticks(TimeScale::new(0, 10_000_000, 600.0), 100.0)
             .into_iter()
             .map(|tick| tick.label)
             .collect();
@@ -149,31 +149,31 @@ mod tests {
 
     #[test]
     fn an_empty_run_has_a_scale() {
-        let scale = Scale::new(0, 0, 0.0);
+        let scale = TimeScale::new(0, 0, 0.0);
         assert!(scale.x(0).is_finite());
         assert!(!ticks(scale, 80.0).is_empty());
     }
 
     #[test]
-    fn zooming_holds_the_moment_under_the_pointer() {
-        let scale = Scale::new(0, 1_000_000, 100.0);
+    fn zoom_keeps_time_under_pointer() {
+        let scale = TimeScale::new(0, 1_000_000, 100.0);
         let (start, end) = scale.zoom(50.0, 2.0, 1_000_000);
         assert_eq!((start, end), (250_000, 750_000));
-        let (start, end) = Scale::new(start, end, 100.0).zoom(0.0, 0.01, 1_000_000);
+        let (start, end) = TimeScale::new(start, end, 100.0).zoom(0.0, 0.01, 1_000_000);
         assert_eq!((start, end), (0, 1_000_000));
     }
 
     #[test]
-    fn a_crowd_stands_for_its_marks() {
-        let scale = Scale::new(0, 1000, 1000.0);
-        let crowds = crowds(&[1, 2, 3, 500, 2000], scale, 4.0);
-        assert_eq!(crowds.len(), 2);
-        assert_eq!((crowds[0].first, crowds[0].count), (0, 3));
-        assert_eq!((crowds[1].first, crowds[1].count), (3, 1));
+    fn groups_nearby_marks() {
+        let scale = TimeScale::new(0, 1000, 1000.0);
+        let groups = group_marks(&[1, 2, 3, 500, 2000], scale, 4.0);
+        assert_eq!(groups.len(), 2);
+        assert_eq!((groups[0].first, groups[0].count), (0, 3));
+        assert_eq!((groups[1].first, groups[1].count), (3, 1));
     }
 
     #[test]
-    fn words_that_would_touch_are_left_out() {
-        assert_eq!(fitting(&[0.0, 10.0, 60.0], &[40.0, 40.0, 40.0], 200.0), [false, true, true]);
+    fn omits_overlapping_labels() {
+        assert_eq!(labels_fit(&[0.0, 10.0, 60.0], &[40.0, 40.0, 40.0], 200.0), [false, true, true]);
     }
 }

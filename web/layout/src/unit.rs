@@ -1,20 +1,20 @@
 //! Human-readable formatting of numbers, durations and sizes.
 
-use super::point::fixed;
+use super::point::format_fixed;
 
 /// Rounds to about three significant digits, keeping the whole integer part and at most two
 /// decimals.
 #[must_use]
-pub fn digits(value: f64) -> String {
+pub fn significant(value: f64) -> String {
     if !value.is_finite() {
         return "–".to_owned();
     }
-    let size = value.abs();
-    fixed(
+    let magnitude = value.abs();
+    format_fixed(
         value,
-        if size >= 100.0 {
+        if magnitude >= 100.0 {
             0
-        } else if size >= 10.0 {
+        } else if magnitude >= 10.0 {
             1
         } else {
             2
@@ -23,7 +23,7 @@ pub fn digits(value: f64) -> String {
 }
 
 #[must_use]
-pub fn grouped(value: u64) -> String {
+pub fn with_commas(value: u64) -> String {
     let plain = value.to_string();
     let mut text = String::with_capacity(plain.len() + plain.len() / 3);
     for (index, digit) in plain.chars().enumerate() {
@@ -38,37 +38,37 @@ pub fn grouped(value: u64) -> String {
 /// `1 row`, `2,000 rows`.
 #[must_use]
 pub fn rows(count: u64) -> String {
-    grouped(count) + if count == 1 { " row" } else { " rows" }
+    with_commas(count) + if count == 1 { " row" } else { " rows" }
 }
 
 /// `9,999`, `100 k`, `2.5 M`.
 #[must_use]
 pub fn count(value: f64) -> String {
-    let size = value.abs();
-    if size >= 1e9 {
-        format!("{} G", digits(value / 1e9))
-    } else if size >= 1e6 {
-        format!("{} M", digits(value / 1e6))
-    } else if size >= 1e4 {
-        format!("{} k", digits(value / 1e3))
+    let magnitude = value.abs();
+    if magnitude >= 1e9 {
+        format!("{} G", significant(value / 1e9))
+    } else if magnitude >= 1e6 {
+        format!("{} M", significant(value / 1e6))
+    } else if magnitude >= 1e4 {
+        format!("{} k", significant(value / 1e3))
     } else if value == value.trunc() && value >= 0.0 {
-        grouped(value as u64)
+        with_commas(value as u64)
     } else {
-        digits(value)
+        significant(value)
     }
 }
 
 /// Formats a duration: `950 µs`, `1.25 ms`, `12.5 s`, `3 min 20 s`.
 #[must_use]
 pub fn time(micros: f64) -> String {
-    let size = micros.abs();
-    if size < 1e3 {
-        format!("{} µs", digits(micros))
-    } else if size < 1e6 {
-        format!("{} ms", digits(micros / 1e3))
-    } else if size < 120e6 {
-        format!("{} s", digits(micros / 1e6))
-    } else if size < 7_200e6 {
+    let magnitude = micros.abs();
+    if magnitude < 1e3 {
+        format!("{} µs", significant(micros))
+    } else if magnitude < 1e6 {
+        format!("{} ms", significant(micros / 1e3))
+    } else if magnitude < 120e6 {
+        format!("{} s", significant(micros / 1e6))
+    } else if magnitude < 7_200e6 {
         let seconds = (micros / 1e6).round() as i64;
         if seconds % 60 == 0 {
             format!("{} min", seconds / 60)
@@ -76,16 +76,16 @@ pub fn time(micros: f64) -> String {
             format!("{} min {} s", seconds / 60, seconds % 60)
         }
     } else {
-        format!("{} h", digits(micros / 3_600e6))
+        format!("{} h", significant(micros / 3_600e6))
     }
 }
 
 /// Keeps millisecond precision below 100 s: `1.502 s`.
 #[must_use]
-pub fn moment(micros: u64) -> String {
+pub fn timestamp(micros: u64) -> String {
     match micros {
         0 => "0 s".to_owned(),
-        1_000_000..100_000_000 => format!("{} s", fixed(micros as f64 / 1e6, 3)),
+        1_000_000..100_000_000 => format!("{} s", format_fixed(micros as f64 / 1e6, 3)),
         _ => time(micros as f64),
     }
 }
@@ -102,26 +102,26 @@ pub fn clock(micros: u64) -> String {
 pub fn bytes(value: f64) -> String {
     for (limit, unit) in [(1e12, "TB"), (1e9, "GB"), (1e6, "MB"), (1e3, "kB")] {
         if value.abs() >= limit {
-            return format!("{} {unit}", digits(value / limit));
+            return format!("{} {unit}", significant(value / limit));
         }
     }
-    format!("{} B", digits(value))
+    format!("{} B", significant(value))
 }
 
 /// Never rounds up to 100%.
 #[must_use]
-pub fn percent(share: f64) -> String {
-    let value = share * 100.0;
+pub fn percent(fraction: f64) -> String {
+    let value = fraction * 100.0;
     if value > 99.0 && value < 100.0 {
-        format!("{} %", fixed((value * 100.0).floor() / 100.0, 2))
+        format!("{} %", format_fixed((value * 100.0).floor() / 100.0, 2))
     } else {
-        format!("{} %", digits(value))
+        format!("{} %", significant(value))
     }
 }
 
 /// `unit` is `us`, `bytes`, `%`, `/s`, a plural noun, or empty for a plain count.
 #[must_use]
-pub fn amount(value: f64, unit: &str) -> String {
+pub fn format_value(value: f64, unit: &str) -> String {
     match unit {
         "us" | "µs" => time(value),
         "B" | "bytes" => bytes(value),
@@ -130,21 +130,21 @@ pub fn amount(value: f64, unit: &str) -> String {
         "/s" => format!("{}/s", count(value)),
         "" => count(value),
         "ms" | "MB" => format!("{} {unit}", count(value)),
-        many if value == 1.0 => format!("1 {}", single(many)),
-        many => format!("{} {many}", count(value)),
+        plural if value == 1.0 => format!("1 {}", singular(plural)),
+        plural => format!("{} {plural}", count(value)),
     }
 }
 
-fn single(many: &str) -> String {
-    match many.strip_suffix("ies") {
+fn singular(plural: &str) -> String {
+    match plural.strip_suffix("ies") {
         Some(stem) => format!("{stem}y"),
-        None => many.strip_suffix('s').unwrap_or(many).to_owned(),
+        None => plural.strip_suffix('s').unwrap_or(plural).to_owned(),
     }
 }
 
 /// An exact time in scenario syntax: `1.2s`, `340ms`, `15us`.
 #[must_use]
-pub fn written(micros: u64) -> String {
+pub fn time_literal(micros: u64) -> String {
     if micros.is_multiple_of(1000) {
         let millis = micros / 1000;
         if millis >= 1000 && millis.is_multiple_of(10) {
@@ -158,12 +158,12 @@ pub fn written(micros: u64) -> String {
 
 /// The ellipsis counts toward `max_chars`.
 #[must_use]
-pub fn cut(words: String, letters: f64) -> String {
-    let most = letters.max(0.0) as usize;
-    if words.chars().count() <= most {
-        return words;
+pub fn truncate(text: String, max_chars: f64) -> String {
+    let max = max_chars.max(0.0) as usize;
+    if text.chars().count() <= max {
+        return text;
     }
-    words.chars().take(most.saturating_sub(1)).chain(['…']).collect()
+    text.chars().take(max.saturating_sub(1)).chain(['…']).collect()
 }
 
 #[cfg(test)]
@@ -180,13 +180,15 @@ mod tests {
     }
 
     #[test]
-    fn moments_that_differ_by_a_millisecond_read_differently() {
-        let wanted =
-            [(0, "0 s"), (12_300, "12.3 ms"), (1_500_000, "1.5 s"), (1_502_400, "1.502 s")];
-        for (micros, words) in wanted {
-            assert_eq!(moment(micros), words);
+    fn timestamps_have_millisecond_precision() {
+        let cases = [(0, "0 s"), (12_300, "12.3 ms"), (1_500_000, "1.5 s"), (1_502_400, "1.502 s")];
+        for (micros, text) in cases {
+            assert_eq!(timestamp(micros), text);
         }
-        assert_eq!((moment(12_000_000), moment(200_000_000)), ("12 s".into(), "3 min 20 s".into()));
+        assert_eq!(
+            (timestamp(12_000_000), timestamp(200_000_000)),
+            ("12 s".into(), "3 min 20 s".into())
+        );
     }
 
     #[test]
@@ -198,18 +200,18 @@ mod tests {
         assert_eq!(bytes(0.0), "0 B");
         assert_eq!(percent(0.1987), "19.9 %");
         assert_eq!(percent(0.99996), "99.99 %");
-        assert_eq!(amount(1.0, "keys"), "1 key");
-        assert_eq!(amount(1.0, "entries"), "1 entry");
-        assert_eq!(amount(0.0, "entries"), "0 entries");
-        assert_eq!(amount(1.0, "ms"), "1 ms");
+        assert_eq!(format_value(1.0, "keys"), "1 key");
+        assert_eq!(format_value(1.0, "entries"), "1 entry");
+        assert_eq!(format_value(0.0, "entries"), "0 entries");
+        assert_eq!(format_value(1.0, "ms"), "1 ms");
     }
 
     #[test]
-    fn moments_are_written_exactly() {
-        assert_eq!(written(1_200_000), "1.2s");
-        assert_eq!(written(1_234_000), "1234ms");
-        assert_eq!(written(15), "15us");
-        assert_eq!(written(0), "0ms");
+    fn time_literals_are_exact() {
+        assert_eq!(time_literal(1_200_000), "1.2s");
+        assert_eq!(time_literal(1_234_000), "1234ms");
+        assert_eq!(time_literal(15), "15us");
+        assert_eq!(time_literal(0), "0ms");
         assert_eq!(clock(2_041_350), "2.041 350 s");
     }
 }

@@ -1,47 +1,47 @@
 //! Defines the metrics by which clusters are compared. Labs may supply their own definitions.
 
-use super::beside::Figure;
+use super::beside::ComparedMetric;
 
 #[derive(Debug)]
-pub struct Yardstick {
+pub struct ComparisonSpec {
     /// Name and column header of each metric in the main table, which should show speed, cost and
     /// correctness without scrolling.
-    pub heads: &'static [(&'static str, &'static str)],
+    pub primary: &'static [(&'static str, &'static str)],
     /// Keeps primary metrics that are zero for every cluster.
     pub keeps_zeros: bool,
-    pub always: bool,
+    pub applies_without_workload: bool,
     /// Plotted in a parameter sweep.
-    pub curves: [Curve; 3],
+    pub curves: [CurveSpec; 3],
     /// Overrides the default latency summary.
-    pub answer: fn(&Asked<'_>) -> Option<String>,
+    pub summarize: fn(&SummaryInput<'_>) -> Option<String>,
 }
 
-impl PartialEq for Yardstick {
+impl PartialEq for ComparisonSpec {
     fn eq(&self, other: &Self) -> bool {
-        self.heads == other.heads
+        self.primary == other.primary
     }
 }
 
 /// Metric name, title, unit, and the factor that converts the metric to that unit.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Curve(pub &'static str, pub &'static str, pub &'static str, pub f64);
+pub struct CurveSpec(pub &'static str, pub &'static str, pub &'static str, pub f64);
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Asked<'a> {
-    pub heads: &'a [Figure],
+pub struct SummaryInput<'a> {
+    pub primary: &'a [ComparedMetric],
     /// Cluster names.
     pub names: &'a [String],
     /// Names of the metrics in the scenario's expectations.
-    pub wanted: &'a [String],
+    pub expected: &'a [String],
     /// A summary of the `expected` metrics already distinguishes the clusters.
-    pub is_told: bool,
+    pub has_expectation_summary: bool,
     /// Another run is overlaid for comparison.
-    pub is_laid: bool,
-    pub is_caught: bool,
+    pub has_overlay: bool,
+    pub has_expected_violation: bool,
 }
 
-pub const ANSWERS: Yardstick = Yardstick {
-    heads: &[
+pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
+    primary: &[
         ("throughput", "answers"),
         ("p50", "p50"),
         ("p99", "p99"),
@@ -50,17 +50,17 @@ pub const ANSWERS: Yardstick = Yardstick {
         ("wrong", "stale reads"),
     ],
     keeps_zeros: false,
-    always: false,
+    applies_without_workload: false,
     curves: [
-        Curve("throughput", "throughput", "/s", 1.0),
-        Curve("p99", "p99 latency", "us", 1e6),
-        Curve("failed", "failed requests", "", 1.0),
+        CurveSpec("throughput", "throughput", "/s", 1.0),
+        CurveSpec("p99", "p99 latency", "us", 1e6),
+        CurveSpec("failed", "failed requests", "", 1.0),
     ],
-    answer: |_| None,
+    summarize: |_| None,
 };
 
-pub const READS: Yardstick = Yardstick {
-    heads: &[
+pub const READ_COMPARISON: ComparisonSpec = ComparisonSpec {
+    primary: &[
         ("throughput", "answers"),
         ("read-p50", "p50"),
         ("messages-per-read", "messages"),
@@ -70,5 +70,5 @@ pub const READS: Yardstick = Yardstick {
         ("read-p999", "p99.9"),
     ],
     keeps_zeros: true,
-    ..ANSWERS
+    ..REQUEST_COMPARISON
 };

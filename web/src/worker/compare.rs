@@ -5,7 +5,7 @@
 use std::hint::black_box;
 
 use shardlab::LABS;
-use shardlab::labs::placement::{Process, screen};
+use shardlab::labs::placement::{Process, views};
 use shardlab::session::{Session, Time};
 use shardlab_layout::unit;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
@@ -16,25 +16,26 @@ const EVENTS_PER_STEP: u32 = 12_500;
 const TIMED_LOOKUPS: usize = 100_000;
 
 pub(super) fn run(job: CompareJob) {
-    let mut session = Session::open_in_steps_with(LABS, &job.scenario, job.files.into_files());
+    let mut session = Session::open_incremental_with(LABS, &job.scenario, job.files.into_files());
     session.seek(Time(job.at_micros));
-    while session.is_underway() {
+    while session.has_pending_work() {
         session.compute(EVENTS_PER_STEP);
-        if let Some(progress) = session.preparing() {
+        if let Some(progress) = session.startup_progress() {
             respond::<CompareJob>(CompareResponse::Placing {
-                percent: (progress.done * 100 / progress.all.max(1)) as u32,
-                finished: progress.surveys as u32,
+                percent: (progress.done * 100 / progress.total.max(1)) as u32,
+                finished: progress.clusters_done as u32,
             });
         }
     }
-    let clusters = session.of::<Process>();
+    let clusters = session.clusters_of::<Process>();
     respond::<CompareJob>(CompareResponse::Total(clusters.len() as u32));
     for cluster in clusters {
-        let Some(row) = screen::row(session.site(cluster)) else { continue };
-        let elapsed_ms = best_time_ms(|| screen::lookups(session.site(cluster), TIMED_LOOKUPS));
+        let Some(row) = views::comparison_row(session.site(cluster)) else { continue };
+        let elapsed_ms =
+            best_time_ms(|| views::benchmark_lookups(session.site(cluster), TIMED_LOOKUPS));
         let lookup_ns = elapsed_ms * 1e6 / TIMED_LOOKUPS as f64;
-        let columns = row.cells.iter().map(|cell| (cell.shown(), cell.millionths as f64));
-        let lookup = (format!("{} ns", unit::digits(lookup_ns)), lookup_ns);
+        let columns = row.cells.iter().map(|cell| (cell.format(), cell.millionths as f64));
+        let lookup = (format!("{} ns", unit::significant(lookup_ns)), lookup_ns);
         let (cells, values) = columns.chain([lookup]).unzip();
         let row = Row { name: row.name, strategy: row.strategy.into(), cells, values };
         respond::<CompareJob>(CompareResponse::Row(row));

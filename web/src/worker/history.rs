@@ -2,8 +2,8 @@
 
 use std::cell::RefCell;
 
-use shardlab::session::Trial;
-use shardlab_worker::history::{HistoryJob, HistoryResponse, ImportError, Selection, story};
+use shardlab::session::HistoryFileCheck;
+use shardlab_worker::history::{HistoryJob, HistoryResponse, ImportError, Selection, to_layout};
 
 use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};
 
@@ -12,19 +12,19 @@ const INITIAL_BUDGET: u64 = 200_000;
 const MAX_EXCERPT_CHARS: usize = 160;
 
 thread_local! {
-    static CHECKED: RefCell<Option<Trial>> = const { RefCell::new(None) };
+    static CHECKED: RefCell<Option<HistoryFileCheck>> = const { RefCell::new(None) };
 }
 
 pub(super) async fn run(job: HistoryJob) {
     let started = now_ms();
-    let mut trial = match parse(&job) {
-        Ok(trial) => trial,
+    let mut check = match parse(&job) {
+        Ok(check) => check,
         Err(error) => return respond::<HistoryJob>(HistoryResponse::Invalid(error)),
     };
     let mut budget = INITIAL_BUDGET;
     loop {
         let step_started = now_ms();
-        if trial.advance(budget) {
+        if check.advance(budget) {
             break;
         }
         let step_ms = now_ms() - step_started;
@@ -33,33 +33,35 @@ pub(super) async fn run(job: HistoryJob) {
         } else if step_ms > REPORT_INTERVAL_MS * 2.0 {
             budget = budget.div_ceil(2);
         }
-        let (done, total) = trial.progress();
+        let (done, total) = check.progress();
         respond::<HistoryJob>(HistoryResponse::Progress { done, total });
         yield_now().await;
     }
-    let story = story(trial.fact(None, true));
+    let story = to_layout(check.to_view(None, true));
     respond::<HistoryJob>(HistoryResponse::Checked { story, elapsed_ms: now_ms() - started });
-    CHECKED.set(Some(trial));
+    CHECKED.set(Some(check));
 }
 
 pub(super) fn select(selection: &Selection) {
-    CHECKED.with_borrow(|trial| {
-        let Some(trial) = trial else { return };
-        let fact = trial.fact(selection.key.as_deref(), selection.counterexample_only);
-        respond::<HistoryJob>(HistoryResponse::Selected(story(fact)));
+    CHECKED.with_borrow(|check| {
+        let Some(check) = check else { return };
+        let view = check.to_view(selection.key.as_deref(), selection.counterexample_only);
+        respond::<HistoryJob>(HistoryResponse::Selected(to_layout(view)));
     });
 }
 
-fn parse(job: &HistoryJob) -> Result<Trial, ImportError> {
+fn parse(job: &HistoryJob) -> Result<HistoryFileCheck, ImportError> {
     let bytes = job.bytes.0.to_vec();
     // Each growth of wasm memory can trigger a garbage collection, so grow it once up front.
     let mut reserve = Vec::<u8>::new();
     let _ = reserve.try_reserve(bytes.len().saturating_mul(4));
     drop(std::hint::black_box(reserve));
 
-    Trial::open(job.format.as_deref().unwrap_or_default(), &bytes).map_err(|(line, message)| {
-        let text = String::from_utf8_lossy(&bytes);
-        let source = text.lines().nth(line.saturating_sub(1) as usize).unwrap_or_default();
-        ImportError { line, excerpt: source.chars().take(MAX_EXCERPT_CHARS).collect(), message }
-    })
+    HistoryFileCheck::open(job.format.as_deref().unwrap_or_default(), &bytes).map_err(
+        |(line, message)| {
+            let text = String::from_utf8_lossy(&bytes);
+            let source = text.lines().nth(line.saturating_sub(1) as usize).unwrap_or_default();
+            ImportError { line, excerpt: source.chars().take(MAX_EXCERPT_CHARS).collect(), message }
+        },
+    )
 }

@@ -13,7 +13,7 @@ pub(super) async fn run(job: SweepJob) {
     let mut next_report = 0.0;
     for seed in job.seeds {
         let mut session = Session::open_with(LABS, &with_seed(&job.scenario, seed), files.clone());
-        session.run_through();
+        session.run_to_end();
         batch.push(summarize(seed, &session));
         if now_ms() >= next_report {
             respond::<SweepJob>(SweepResponse::Batch(std::mem::take(&mut batch)));
@@ -28,7 +28,7 @@ pub(super) async fn run(job: SweepJob) {
 fn summarize(seed: u64, session: &Session) -> SeedReport {
     let report::SeedReport { holds, failed, broken, undecided, untested, truncated, .. } =
         report::SeedReport::of(seed, session);
-    let error = session.diagnostics().into_iter().find(|diagnostic| !diagnostic.mild);
+    let error = session.diagnostics().into_iter().find(|diagnostic| !diagnostic.is_warning);
     let error = error.map(|diagnostic| diagnostic.message);
     SeedReport { seed, holds, failed, broken, undecided, untested, truncated, error }
 }

@@ -1,32 +1,32 @@
 //! The interface between the application and the views of a lab: stage layers, panels and legend.
 
-use crate::player::fact::{Form, NodeFact, Session};
-use crate::player::{Chosen, Player};
-use crate::views::action::Action;
+use crate::player::fact::{MessageClass, NodeSnapshot, Session};
+use crate::player::{Player, SelectedItem};
+use crate::views::action::ScenarioAction;
 use crate::widgets::notice::Notice;
 use leptos::prelude::*;
-use shardlab_layout::point::Frame;
-use shardlab_layout::timeline::Scale;
-use shardlab_layout::yardstick::Yardstick;
+use shardlab_layout::point::Rect;
+use shardlab_layout::timeline::TimeScale;
+use shardlab_layout::yardstick::ComparisonSpec;
 use shardlab_runtime::lab::Registry;
 
 /// The labs that the application offers.
 pub struct Labs {
     pub engines: Registry,
     /// In the order in which layers and panels appear.
-    pub views: &'static [&'static Bench],
+    pub views: &'static [&'static LabUi],
 }
 
 impl Labs {
     /// The views of the labs that a scenario uses.
-    pub fn used_by(&self, session: &Session) -> impl Iterator<Item = &'static Bench> {
-        self.views.iter().copied().filter(|bench| bench.is_in(session))
+    pub fn used_by(&self, session: &Session) -> impl Iterator<Item = &'static LabUi> {
+        self.views.iter().copied().filter(|ui| ui.is_used_by(session))
     }
 
     /// The HTML overlays of a stage, converted to SVG for export.
     #[must_use]
     pub fn overlay_svg(&self, stage: &web_sys::Element) -> String {
-        self.views.iter().map(|bench| (bench.picture)(stage)).collect()
+        self.views.iter().map(|ui| (ui.overlay_svg)(stage)).collect()
     }
 }
 
@@ -37,81 +37,81 @@ pub fn use_labs() -> &'static Labs {
 }
 
 /// The views and UI settings that a lab contributes.
-pub struct Bench {
+pub struct LabUi {
     /// Indices of the session's clusters that belong to this lab.
-    pub parties: fn(&Session) -> Vec<usize>,
+    pub clusters: fn(&Session) -> Vec<usize>,
     /// Called only if the lab has a cluster in the session.
-    pub stage: fn(Ground) -> Layers,
+    pub stage: fn(StageContext) -> StageLayers,
     /// Height needed below the drawings, given the stage width.
-    pub foot: fn(f64) -> f64,
+    pub footer_height: fn(f64) -> f64,
     /// Replaces "Nodes" on the stage mode switch.
-    pub word: Option<&'static str>,
+    pub stage_label: Option<&'static str>,
     /// A scenario line suggested as a starting point.
-    pub first: &'static str,
-    pub legend: &'static [(Form, &'static str)],
+    pub starter_line: &'static str,
+    pub legend: &'static [(MessageClass, &'static str)],
     /// Metrics plotted over time, default first. Empty if the lab does not simulate time.
-    pub courses: &'static [&'static str],
+    pub time_series: &'static [&'static str],
     /// Panels in the inspector.
     pub panels: &'static [Panel],
     /// Panels shown above the verdicts.
-    pub results: &'static [Panel],
+    pub result_panels: &'static [Panel],
     /// Key tools, offered even if the lab has no cluster in the session.
-    pub tools: &'static [Panel],
+    pub tool_panels: &'static [Panel],
     /// The inspector for a selection, if this lab handles it.
-    pub inspect: fn(Player, &Chosen) -> Option<AnyView>,
+    pub inspect: fn(Player, &SelectedItem) -> Option<AnyView>,
     /// Returns `None` for nodes of other labs.
-    pub node: fn(Player, &NodeFact) -> Option<NodeDetails>,
+    pub node_details: fn(Player, &NodeSnapshot) -> Option<NodeDetails>,
     /// Charts in the results view.
     pub charts: fn(Player) -> AnyView,
     /// Renders a cluster as HTML instead of drawing it on the stage.
     pub sheet: Option<fn(Player, usize, bool) -> AnyView>,
     /// Explains a halt before an event that would block the page, and offers ways to continue.
-    pub halted: Option<fn(Player) -> AnyView>,
+    pub halted_view: Option<fn(Player) -> AnyView>,
     /// Converts the lab's HTML overlay to SVG for export.
-    pub picture: fn(&web_sys::Element) -> String,
+    pub overlay_svg: fn(&web_sys::Element) -> String,
     /// A timeline lane per cluster.
-    pub lane: Option<Lane>,
+    pub lane: Option<TimelineLane>,
     /// Most useful first.
-    pub until: &'static [&'static str],
+    pub run_until_suggestions: &'static [&'static str],
     /// "Run until" terms that must match the event's kind, because any event's text may mention
     /// them.
-    pub roles: &'static [&'static str],
-    pub places: bool,
+    pub event_kinds: &'static [&'static str],
+    pub supports_key_lookup: bool,
     /// Metrics are read at the current time rather than over the whole run.
-    pub runs_on: bool,
+    pub has_live_metrics: bool,
     /// Overrides the default latency comparison for clusters with a workload.
-    pub yardstick: Option<&'static Yardstick>,
+    pub comparison: Option<&'static ComparisonSpec>,
 }
 
-impl Bench {
-    pub const PLAIN: Self = Self {
-        parties: |_| Vec::new(),
-        stage: |_| Layers::default(),
-        foot: |_| 0.0,
-        word: None,
-        first: "",
+impl LabUi {
+    pub const DEFAULT: Self = Self {
+        clusters: |_| Vec::new(),
+        stage: |_| StageLayers::default(),
+        footer_height: |_| 0.0,
+        stage_label: None,
+        starter_line: "",
         legend: &[],
-        courses: &[],
+        time_series: &[],
         panels: &[],
-        results: &[],
-        tools: &[],
+        result_panels: &[],
+        tool_panels: &[],
         inspect: |_, _| None,
-        node: |_, _| None,
+        node_details: |_, _| None,
         charts: |_| ().into_any(),
         sheet: None,
-        halted: None,
-        picture: |_| String::new(),
+        halted_view: None,
+        overlay_svg: |_| String::new(),
         lane: None,
-        until: &[],
-        roles: &[],
-        places: false,
-        runs_on: false,
-        yardstick: None,
+        run_until_suggestions: &[],
+        event_kinds: &[],
+        supports_key_lookup: false,
+        has_live_metrics: false,
+        comparison: None,
     };
 
     #[must_use]
-    pub fn is_in(&self, session: &Session) -> bool {
-        !(self.parties)(session).is_empty()
+    pub fn is_used_by(&self, session: &Session) -> bool {
+        !(self.clusters)(session).is_empty()
     }
 }
 
@@ -121,14 +121,14 @@ pub struct NodeDetails {
     /// CSS class and label.
     pub state: (&'static str, &'static str),
     /// Offered in addition to the generic node actions.
-    pub actions: Vec<Action>,
+    pub actions: Vec<ScenarioAction>,
 }
 
 #[derive(Clone, Copy)]
-pub struct Lane {
+pub struct TimelineLane {
     pub title: &'static str,
     /// Takes the cluster index, the scale and the time simulated so far.
-    pub view: fn(Player, usize, Memo<Scale>, Memo<u64>) -> AnyView,
+    pub view: fn(Player, usize, Memo<TimeScale>, Memo<u64>) -> AnyView,
 }
 
 /// A collapsible panel.
@@ -142,33 +142,33 @@ pub struct Panel {
 }
 
 #[derive(Clone, Copy)]
-pub struct Ground {
+pub struct StageContext {
     pub player: Player,
     /// A non-interactive thumbnail without titles or labels.
     pub small: bool,
     /// The lab's clusters that fit on the stage.
-    pub parties: Memo<Vec<usize>>,
+    pub clusters: Memo<Vec<usize>>,
     /// Bounds of all clusters, by cluster index.
-    pub frames: Memo<Vec<Frame>>,
+    pub frames: Memo<Vec<Rect>>,
 }
 
-impl Ground {
+impl StageContext {
     #[must_use]
-    pub fn frame(self, party: usize) -> Memo<Frame> {
+    pub fn frame(self, cluster: usize) -> Memo<Rect> {
         let frames = self.frames;
-        Memo::new(move |_| frames.with(|frames| frames.get(party).copied().unwrap_or_default()))
+        Memo::new(move |_| frames.with(|frames| frames.get(cluster).copied().unwrap_or_default()))
     }
 }
 
 /// A lab's contribution to the stage, back to front.
-pub struct Layers {
-    pub under: AnyView,
+pub struct StageLayers {
+    pub background: AnyView,
     pub drawing: AnyView,
-    pub over: AnyView,
+    pub overlay: AnyView,
 }
 
-impl Default for Layers {
+impl Default for StageLayers {
     fn default() -> Self {
-        Self { under: ().into_any(), drawing: ().into_any(), over: ().into_any() }
+        Self { background: ().into_any(), drawing: ().into_any(), overlay: ().into_any() }
     }
 }

@@ -3,12 +3,12 @@
 use wasm_bindgen::{JsCast, JsValue};
 
 /// Saves the current scenario for the crash screen.
-pub fn keep_text(text: &str) {
+pub fn save_scenario(text: &str) {
     call("shardlabKeep", text);
 }
 
 /// Shows the crash screen with a panic message.
-pub fn fall(message: &str) {
+pub fn show_crash_screen(message: &str) {
     call("shardlabFall", message);
 }
 

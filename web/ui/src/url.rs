@@ -2,53 +2,54 @@
 
 use leptos::prelude::window;
 
-use crate::player::{Chosen, StageMode};
+use crate::player::{SelectedItem, StageMode};
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Address {
+pub struct UrlState {
     /// The encoded scenario; empty for the start page.
     pub link: String,
     /// Simulated time, in microseconds.
     pub at: Option<u64>,
-    pub chosen: Vec<Chosen>,
+    pub selection: Vec<SelectedItem>,
     /// Overrides the scenario's default mode.
-    pub sight: Option<StageMode>,
+    pub stage_mode: Option<StageMode>,
     /// Shows only the stage, paused.
     pub embed: bool,
 }
 
-impl Address {
+impl UrlState {
     #[must_use]
-    pub fn read(hash: &str, query: &str) -> Self {
-        let mut address = Self { embed: query.contains("embed=1"), ..Self::default() };
+    pub fn parse(hash: &str, query: &str) -> Self {
+        let mut state = Self { embed: query.contains("embed=1"), ..Self::default() };
         for part in hash.trim_start_matches('#').split('&') {
             if let Some(value) = part.strip_prefix("at=") {
-                address.at = value.parse().ok();
+                state.at = value.parse().ok();
             } else if let Some(value) = part.strip_prefix("sel=") {
-                address.chosen = value.split('+').filter_map(Chosen::read).take(2).collect();
+                state.selection =
+                    value.split('+').filter_map(SelectedItem::decode).take(2).collect();
             } else if let Some(value) = part.strip_prefix("view=") {
-                address.sight = StageMode::read(value);
+                state.stage_mode = StageMode::decode(value);
             } else if part == "embed=1" {
-                address.embed = true;
-            } else if address.link.is_empty() {
-                address.link = part.to_owned();
+                state.embed = true;
+            } else if state.link.is_empty() {
+                state.link = part.to_owned();
             }
         }
-        address
+        state
     }
 
     #[must_use]
-    pub fn write(&self) -> String {
+    pub fn to_fragment(&self) -> String {
         let mut text = format!("#{}", self.link);
         if let Some(at) = self.at.filter(|at| *at > 0) {
             text.push_str(&format!("&at={at}"));
         }
-        if !self.chosen.is_empty() {
-            let names: Vec<String> = self.chosen.iter().map(Chosen::write).collect();
+        if !self.selection.is_empty() {
+            let names: Vec<String> = self.selection.iter().map(SelectedItem::encode).collect();
             text.push_str(&format!("&sel={}", names.join("+")));
         }
-        if let Some(mode) = self.sight {
-            text.push_str(&format!("&view={}", mode.write()));
+        if let Some(mode) = self.stage_mode {
+            text.push_str(&format!("&view={}", mode.encode()));
         }
         if self.embed {
             text.push_str("&embed=1");
@@ -57,52 +58,55 @@ impl Address {
     }
 }
 
-pub const CHOOSE: &str = "choose-key";
+pub const CHOOSE_KEY_ROUTE: &str = "choose-key";
 
-const GALLERY: &str = "gallery=";
+const GALLERY_PREFIX: &str = "gallery=";
 
 /// The fragment of a gallery scenario. Once opened, it is replaced by a link with the full text.
 #[must_use]
 pub fn gallery(name: &str) -> String {
-    format!("#{GALLERY}{name}")
+    format!("#{GALLERY_PREFIX}{name}")
 }
 
 #[must_use]
-pub fn in_gallery(link: &str) -> Option<&str> {
-    link.strip_prefix(GALLERY)
+pub fn gallery_name(link: &str) -> Option<&str> {
+    link.strip_prefix(GALLERY_PREFIX)
 }
 
 #[must_use]
-pub fn present() -> Address {
+pub fn current() -> UrlState {
     let location = window().location();
-    Address::read(&location.hash().unwrap_or_default(), &location.search().unwrap_or_default())
+    UrlState::parse(&location.hash().unwrap_or_default(), &location.search().unwrap_or_default())
 }
 
 /// Replaces the current history entry.
-pub fn replace(address: &Address) {
+pub fn replace(state: &UrlState) {
     if let Ok(history) = window().history() {
         let _ = history.replace_state_with_url(
             &wasm_bindgen::JsValue::NULL,
             "",
-            Some(&address.write()),
+            Some(&state.to_fragment()),
         );
     }
 }
 
 /// Adds a history entry.
-pub fn push(address: &Address) {
+pub fn push(state: &UrlState) {
     if let Ok(history) = window().history() {
-        let _ =
-            history.push_state_with_url(&wasm_bindgen::JsValue::NULL, "", Some(&address.write()));
+        let _ = history.push_state_with_url(
+            &wasm_bindgen::JsValue::NULL,
+            "",
+            Some(&state.to_fragment()),
+        );
     }
 }
 
 #[must_use]
-pub fn whole(address: &Address) -> String {
+pub fn absolute(state: &UrlState) -> String {
     let location = window().location();
     let base = location.href().unwrap_or_default();
     let base = base.split(['#', '?']).next().unwrap_or_default();
-    format!("{base}{}", address.write())
+    format!("{base}{}", state.to_fragment())
 }
 
 #[cfg(test)]
@@ -110,30 +114,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_gives_back_what_it_was_given() {
-        let address = Address {
+    fn fragment_round_trips() {
+        let state = UrlState {
             link: "1.abc-_".to_owned(),
             at: Some(1_200_000),
-            chosen: vec![Chosen::Node("a.n3".to_owned()), Chosen::Flight(9)],
-            sight: Some(StageMode::History),
+            selection: vec![SelectedItem::Node("a.n3".to_owned()), SelectedItem::Message(9)],
+            stage_mode: Some(StageMode::History),
             embed: true,
         };
-        assert_eq!(Address::read(&address.write(), ""), address);
+        assert_eq!(UrlState::parse(&state.to_fragment(), ""), state);
     }
 
     #[test]
-    fn an_address_can_name_a_scenario() {
-        let address = Address::read(&format!("{}&view=history", gallery("one-order")), "");
-        assert_eq!(in_gallery(&address.link), Some("one-order"));
-        assert_eq!(address.sight, Some(StageMode::History));
-        assert_eq!(in_gallery("1.abc"), None);
+    fn parses_gallery_link() {
+        let state = UrlState::parse(&format!("{}&view=history", gallery("one-order")), "");
+        assert_eq!(gallery_name(&state.link), Some("one-order"));
+        assert_eq!(state.stage_mode, Some(StageMode::History));
+        assert_eq!(gallery_name("1.abc"), None);
     }
 
     #[test]
-    fn an_empty_address_is_the_start_page() {
-        assert_eq!(Address::read("", ""), Address::default());
-        assert!(Address::read("#", "?embed=1").embed);
-        assert_eq!(Address::read("#x&at=nonsense", "").at, None);
-        assert_eq!(Address::read("#x&view=nonsense", "").sight, None);
+    fn empty_fragment_is_the_start_page() {
+        assert_eq!(UrlState::parse("", ""), UrlState::default());
+        assert!(UrlState::parse("#", "?embed=1").embed);
+        assert_eq!(UrlState::parse("#x&at=nonsense", "").at, None);
+        assert_eq!(UrlState::parse("#x&view=nonsense", "").stage_mode, None);
     }
 }

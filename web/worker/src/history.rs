@@ -1,8 +1,8 @@
 //! Messages for checking imported histories.
 
 use serde::{Deserialize, Serialize};
-use shardlab_layout::history::{Bar, Story};
-use shardlab_runtime::session::{BarFact, HistoryFact};
+use shardlab_layout::history::{HistoryReport, OperationBar};
+use shardlab_runtime::session::{HistoryBarView, OperationHistoryView};
 
 use crate::{Bytes, Job, Request};
 
@@ -40,12 +40,12 @@ pub enum HistoryResponse {
     /// The check has finished.
     Checked {
         /// The verdict, with the counterexample or the busiest key.
-        story: Story,
+        story: HistoryReport,
         /// Wall-clock time for parsing and checking.
         elapsed_ms: f64,
     },
     /// The answer to a [`Selection`].
-    Selected(Story),
+    Selected(HistoryReport),
 }
 
 /// The part of a history to draw.
@@ -70,32 +70,32 @@ pub struct ImportError {
 
 /// Converts a checked history to the input of the layout.
 #[must_use]
-pub fn story(fact: HistoryFact) -> Story {
-    let bar = |bar: BarFact| Bar {
+pub fn to_layout(history: OperationHistoryView) -> HistoryReport {
+    let bar = |bar: HistoryBarView| OperationBar {
         client: bar.client,
-        told: bar.told,
-        answer: bar.answer,
+        label: bar.label,
+        response: bar.answer,
         from: bar.from,
         to: bar.to,
-        called: bar.called,
-        returned: bar.returned,
-        number: bar.number,
+        call_id: bar.called,
+        return_id: bar.returned,
+        order: bar.linearization_index,
         state: bar.state,
         culprit: bar.culprit,
-        proves: bar.proves,
-        reads: bar.reads,
+        in_counterexample: bar.in_counterexample,
+        is_read: bar.is_read_only,
     };
-    Story {
-        verdict: fact.verdict,
-        holds: fact.holds,
-        reason: fact.reason,
-        operations: fact.operations,
-        keys: fact.keys,
-        busiest: fact.busiest,
-        key: fact.key,
-        joined: fact.joined,
-        of_key: fact.of_key,
-        smallest: fact.smallest,
-        bars: fact.bars.into_iter().map(bar).collect(),
+    HistoryReport {
+        verdict: history.verdict,
+        holds: history.holds,
+        reason: history.reason,
+        operations: history.operations,
+        keys: history.keys,
+        busiest_keys: history.busiest,
+        key: history.key,
+        joined_keys: history.group_key_count,
+        key_operations: history.key_operations,
+        counterexample_len: history.counterexample_len,
+        bars: history.bars.into_iter().map(bar).collect(),
     }
 }

@@ -6,9 +6,9 @@
 
 mod client;
 pub mod compare;
-pub mod family;
+pub mod dry_run;
 pub mod history;
-pub mod rehearsal;
+pub mod parameter_sweep;
 pub mod shrink;
 pub mod sweep;
 
@@ -17,7 +17,7 @@ use std::rc::Rc;
 use js_sys::Uint8Array;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use shardlab_runtime::session::source::Files;
+use shardlab_runtime::session::key_source::Files;
 use wasm_bindgen::JsValue;
 
 pub use client::{Worker, WorkerError};
@@ -42,11 +42,11 @@ pub enum Request {
     /// Minimizes a failing scenario.
     Shrink(shrink::ShrinkJob),
     /// Measures variants of a scenario.
-    Family(family::FamilyJob),
+    Family(parameter_sweep::ParameterSweepJob),
     /// Compares placement strategies.
     Compare(compare::CompareJob),
     /// Runs a slow SQL statement.
-    Rehearsal(rehearsal::RehearsalJob),
+    Rehearsal(dry_run::DryRunJob),
     /// Checks an imported history.
     History(history::HistoryJob),
     /// Selects another part of the history that this worker has checked.

@@ -23,7 +23,7 @@ print(json.dumps([min(timed(query) for _ in range(3)) for query in sys.argv[2:]]
 "#;
 
 #[must_use]
-pub fn is_there() -> bool {
+pub fn is_installed() -> bool {
     Command::new("python3")
         .args(["-c", "import duckdb"])
         .output()
@@ -31,7 +31,7 @@ pub fn is_there() -> bool {
 }
 
 /// For each query, the seconds that DuckDB takes on one thread and its rows.
-pub fn answers(tables: &Tables) -> std::io::Result<Vec<(f64, Vec<String>)>> {
+pub fn run_queries(tables: &Tables) -> std::io::Result<Vec<(f64, Vec<String>)>> {
     let mut python = Command::new("python3");
     python.args(["-c", SCRIPT, SCHEMA]).args(super::queries());
     let mut python = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;

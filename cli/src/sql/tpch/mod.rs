@@ -9,7 +9,7 @@ use shardlab::sql::value::Row;
 use shardlab::sql::{Cluster, Dialect, Reply, Value};
 use tpchgen::{csv, generators};
 
-use super::{Engine, Placement, SqlError, execute, import, settings};
+use super::{Engine, Placement, SqlCommandError, execute, import, settings};
 
 const SCHEMA: &str = include_str!("schema.sql");
 
@@ -29,7 +29,7 @@ pub enum Key {
 
 /// Arguments of `shardlab tpch`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Tpch {
+pub struct TpchArgs {
     /// The scale factor, from 0.01 (60,000 line items) to 0.4.
     #[arg(long, default_value_t = 0.01)]
     pub scale: f64,
@@ -51,9 +51,9 @@ fn lines(rows: impl Iterator<Item = impl Display>) -> String {
 }
 
 /// Generates the same rows as dbgen.
-pub fn generate(scale: f64) -> Result<Tables, SqlError> {
+pub fn generate(scale: f64) -> Result<Tables, SqlCommandError> {
     if !(0.01..=0.4).contains(&scale) {
-        return Err(SqlError::Scale(scale));
+        return Err(SqlCommandError::Scale(scale));
     }
     macro_rules! rows {
         ($generator:ident, $record:ident) => {
@@ -73,48 +73,50 @@ pub fn generate(scale: f64) -> Result<Tables, SqlError> {
 }
 
 /// Creates the tables and fills them.
-pub fn load(cluster: &mut Cluster, tables: &Tables, key: Key) -> Result<(), SqlError> {
-    ask(cluster, SCHEMA)?;
+pub fn load(cluster: &mut Cluster, tables: &Tables, key: Key) -> Result<(), SqlCommandError> {
+    run_query(cluster, SCHEMA)?;
     for (name, text) in tables {
         import::copy(cluster, name, &[], text.clone())
-            .map_err(|problem| SqlError::Load { table: name, problem })?;
+            .map_err(|problem| SqlCommandError::Load { table: name, problem })?;
     }
-    let moves = match key {
+    let reshard = match key {
         Key::Order => return Ok(()),
         Key::Customer => "alter table orders shard by hash (o_custkey)",
         Key::Part => "alter table lineitem shard by hash (l_partkey)",
     };
-    ask(cluster, moves).map(drop)
+    run_query(cluster, reshard).map(drop)
 }
 
-fn ask(cluster: &mut Cluster, text: &str) -> Result<Reply, SqlError> {
+fn run_query(cluster: &mut Cluster, text: &str) -> Result<Reply, SqlCommandError> {
     Ok(execute(cluster, text)?.pop().unwrap_or_default())
 }
 
 /// The first mismatch with DuckDB's rows. DuckDB divides in floating point, so quotients get a
 /// tolerance; all other values must match exactly.
 #[must_use]
-pub fn difference(ours: &[Row], theirs: &[String]) -> Option<String> {
-    let same = |(ours, theirs): (&Value, &str)| match (ours, theirs.parse::<f64>()) {
-        (Value::Numeric(ours), Ok(theirs)) if ours.scale() > 6 => {
-            (ours.real() - theirs).abs() <= theirs.abs() * 1e-13
+pub fn difference(actual: &[Row], expected: &[String]) -> Option<String> {
+    let same = |(actual, expected): (&Value, &str)| match (actual, expected.parse::<f64>()) {
+        (Value::Numeric(actual), Ok(expected)) if actual.scale() > 6 => {
+            (actual.to_f64() - expected).abs() <= expected.abs() * 1e-13
         }
-        _ => ours.shown(Dialect::Postgres) == theirs,
+        _ => actual.to_text(Dialect::Postgres) == expected,
     };
-    for (ours, theirs) in ours.iter().zip(theirs) {
-        if ours.len() != theirs.split('|').count() || !ours.iter().zip(theirs.split('|')).all(same)
+    for (actual, expected) in actual.iter().zip(expected) {
+        if actual.len() != expected.split('|').count()
+            || !actual.iter().zip(expected.split('|')).all(same)
         {
-            return Some(format!("{ours:?} instead of {theirs}"));
+            return Some(format!("{actual:?} instead of {expected}"));
         }
     }
-    (ours.len() != theirs.len()).then(|| format!("{} rows instead of {}", ours.len(), theirs.len()))
+    (actual.len() != expected.len())
+        .then(|| format!("{} rows instead of {}", actual.len(), expected.len()))
 }
 
 /// Returns `false` if a result differs from DuckDB's.
-pub fn tpch(args: &Tpch) -> Result<bool, SqlError> {
-    let (tables, mut oracle, mut is_well) = (generate(args.scale)?, Vec::new(), true);
-    if duckdb::is_there() {
-        oracle = duckdb::answers(&tables).map_err(SqlError::DuckDb)?;
+pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
+    let (tables, mut oracle, mut passed) = (generate(args.scale)?, Vec::new(), true);
+    if duckdb::is_installed() {
+        oracle = duckdb::run_queries(&tables).map_err(SqlCommandError::DuckDb)?;
     } else {
         eprintln!("skipped the comparison: the Python module `duckdb` is not installed");
     }
@@ -125,13 +127,13 @@ pub fn tpch(args: &Tpch) -> Result<bool, SqlError> {
             "{} shards, by {key:?}\nquery rounds rows moved bytes moved       ms   DuckDB",
             args.shards
         );
-        let (mut bytes, mut logs) = (0, 0.0);
+        let (mut bytes, mut log_ratio_sum) = (0, 0.0);
         for (at, query) in queries().enumerate() {
-            let (mut reply, mut took) = (Reply::default(), f64::MAX);
+            let (mut reply, mut seconds) = (Reply::default(), f64::MAX);
             for _ in 0..3 {
-                let began = Instant::now();
-                reply = ask(&mut cluster, query)?;
-                took = took.min(began.elapsed().as_secs_f64());
+                let start = Instant::now();
+                reply = run_query(&mut cluster, query)?;
+                seconds = seconds.min(start.elapsed().as_secs_f64());
             }
             let moved = reply.traffic;
             bytes += moved.bytes;
@@ -141,15 +143,15 @@ pub fn tpch(args: &Tpch) -> Result<bool, SqlError> {
                 moved.rounds,
                 moved.rows,
                 moved.bytes,
-                took * 1e3
+                seconds * 1e3
             );
-            if let Some((theirs, rows)) = oracle.get(at) {
+            if let Some((duckdb_seconds, rows)) = oracle.get(at) {
                 let difference = difference(&reply.rows, rows);
-                is_well &= difference.is_none();
-                logs += (took / theirs).ln();
+                passed &= difference.is_none();
+                log_ratio_sum += (seconds / duckdb_seconds).ln();
                 print!(
                     " {:8.1}  {}",
-                    theirs * 1e3,
+                    duckdb_seconds * 1e3,
                     difference.as_deref().unwrap_or("the same rows")
                 );
             }
@@ -157,8 +159,11 @@ pub fn tpch(args: &Tpch) -> Result<bool, SqlError> {
         }
         println!("{bytes} bytes moved in all");
         if !oracle.is_empty() {
-            println!("geometric mean: {:.2} of DuckDB's time", (logs / oracle.len() as f64).exp());
+            println!(
+                "geometric mean: {:.2} of DuckDB's time",
+                (log_ratio_sum / oracle.len() as f64).exp()
+            );
         }
     }
-    Ok(is_well)
+    Ok(passed)
 }

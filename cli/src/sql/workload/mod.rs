@@ -30,7 +30,7 @@ pub enum WorkloadError {
 
 /// A workload.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Name {
+pub enum WorkloadKind {
     /// Nine tables and five transactions, sharded by warehouse.
     Tpcc,
     /// Three tables and six transactions, sharded by customer.
@@ -51,10 +51,10 @@ pub enum Name {
 
 /// Arguments of `shardlab workload`.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Workload {
+pub struct WorkloadArgs {
     /// Workload to run.
     #[arg(value_enum)]
-    pub name: Name,
+    pub name: WorkloadKind,
     /// Number of shards.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=4_096))]
     pub shards: u16,
@@ -81,7 +81,7 @@ pub struct Workload {
 
 /// Totals for one transaction type.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Cost {
+pub struct TxnStats {
     pub count: u64,
     /// Rollbacks that the workload prescribes.
     pub rolled_back: u64,
@@ -98,55 +98,56 @@ pub struct Cost {
 pub type Rows = Vec<Vec<String>>;
 
 /// Called with each statement and its result.
-pub type Watch<'w> = &'w mut dyn FnMut(&str, &Rows);
+pub type StatementObserver<'w> = &'w mut dyn FnMut(&str, &Rows);
 
 struct Client<'w> {
     cluster: Cluster,
     rng: Rng,
-    costs: BTreeMap<&'static str, Cost>,
+    costs: BTreeMap<&'static str, TxnStats>,
     /// The kind of transaction that is running.
     kind: Option<&'static str>,
-    watch: Watch<'w>,
+    observer: StatementObserver<'w>,
 }
 
-type Done = Result<(), WorkloadError>;
+type WorkloadResult = Result<(), WorkloadError>;
 
 impl Client<'_> {
     /// Attributes subsequent statements to a new transaction of type `kind`.
-    fn count(&mut self, kind: &'static str) {
+    fn start_txn(&mut self, kind: &'static str) {
         self.kind = Some(kind);
         self.costs.entry(kind).or_default().count += 1;
     }
 
     /// Runs statements; the rows are those of the last one.
-    fn ask(&mut self, sql: &str) -> Result<Rows, WorkloadError> {
+    fn query(&mut self, sql: &str) -> Result<Rows, WorkloadError> {
         let mut rows = Rows::new();
         for reply in execute(&mut self.cluster, sql)? {
             if let Some(cost) = self.kind.and_then(|it| self.costs.get_mut(it)) {
                 cost.rounds += reply.traffic.rounds;
                 cost.messages += reply.traffic.messages;
                 cost.scatters += u64::from(reply.traffic.scatters);
-                cost.rolled_back += u64::from(reply.done == "ROLLBACK");
+                cost.rolled_back += u64::from(reply.command_tag == "ROLLBACK");
                 // A commit takes four messages per written shard.
-                cost.distributed += u64::from(reply.done == "COMMIT" && reply.traffic.messages > 4);
+                cost.distributed +=
+                    u64::from(reply.command_tag == "COMMIT" && reply.traffic.messages > 4);
             }
             rows = reply
                 .rows
                 .iter()
-                .map(|row| row.iter().map(|it| it.shown(Dialect::Postgres)).collect())
+                .map(|row| row.iter().map(|it| it.to_text(Dialect::Postgres)).collect())
                 .collect();
         }
-        (self.watch)(sql, &rows);
+        (self.observer)(sql, &rows);
         Ok(rows)
     }
 
-    fn run(&mut self, sql: &str) -> Done {
-        self.ask(sql).map(drop)
+    fn run(&mut self, sql: &str) -> WorkloadResult {
+        self.query(sql).map(drop)
     }
 
     /// Returns the first value; an empty result is an error.
-    fn value(&mut self, sql: &str) -> Result<String, WorkloadError> {
-        self.ask(sql)?
+    fn query_scalar(&mut self, sql: &str) -> Result<String, WorkloadError> {
+        self.query(sql)?
             .into_iter()
             .flatten()
             .next()
@@ -154,9 +155,9 @@ impl Client<'_> {
     }
 
     /// A consistency condition: a query that must find nothing.
-    fn check(&mut self, sql: &str) -> Done {
+    fn check(&mut self, sql: &str) -> WorkloadResult {
         self.kind = None;
-        self.ask(sql)?.first().map_or(Ok(()), |row| {
+        self.query(sql)?.first().map_or(Ok(()), |row| {
             Err(WorkloadError::Inconsistent { sql: sql.into(), row: row.clone() })
         })
     }
@@ -168,27 +169,27 @@ impl Client<'_> {
 
 /// Loads the tables, runs the transactions, and checks that the tables are consistent.
 pub fn run(
-    args: &Workload,
-    watch: Watch<'_>,
-) -> Result<BTreeMap<&'static str, Cost>, WorkloadError> {
+    args: &WorkloadArgs,
+    observer: StatementObserver<'_>,
+) -> Result<BTreeMap<&'static str, TxnStats>, WorkloadError> {
     let cluster = Cluster::new(Settings { shards: args.shards.into(), ..Settings::default() });
     let mut client = Client {
         cluster,
         rng: Rng::derive(args.seed, 9),
         costs: BTreeMap::new(),
         kind: None,
-        watch,
+        observer,
     };
     match args.name {
-        Name::Tpcc => tpcc::run(&mut client, args)?,
-        Name::Smallbank => smallbank::run(&mut client, args)?,
+        WorkloadKind::Tpcc => tpcc::run(&mut client, args)?,
+        WorkloadKind::Smallbank => smallbank::run(&mut client, args)?,
         _ => ycsb::run(&mut client, args)?,
     }
     Ok(client.costs)
 }
 
 /// Runs a workload and prints what it has cost.
-pub fn workload(args: &Workload) -> Result<bool, WorkloadError> {
+pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
     if args.print {
         return run(args, &mut |sql, _| println!("{};", sql.trim_end_matches([';', '\n'])))
             .map(|_| true);
@@ -197,7 +198,7 @@ pub fn workload(args: &Workload) -> Result<bool, WorkloadError> {
     println!(
         "transaction         count  rolled back  distributed  scatters  rounds each  messages each"
     );
-    for (kind, Cost { count, rolled_back, distributed, scatters, rounds, messages }) in costs {
+    for (kind, TxnStats { count, rolled_back, distributed, scatters, rounds, messages }) in costs {
         let [share, rounds, messages] =
             [100 * distributed, rounds, messages].map(|it| it as f64 / count as f64);
         println!(

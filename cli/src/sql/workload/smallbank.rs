@@ -1,29 +1,33 @@
 //! SmallBank (Alomari, Cahill, Fekete and Röhm, 2008), with H-Store's sixth transaction and its mix.
 
-use super::{Client, Done, Workload, WorkloadError};
+use super::{Client, WorkloadArgs, WorkloadError, WorkloadResult};
 
 /// In cents.
-const OPENING: i64 = 10_000;
+const INITIAL_BALANCE: i64 = 10_000;
 
 fn balance(client: &mut Client<'_>, table: &str, id: &str) -> Result<i64, WorkloadError> {
-    let value = client.value(&format!("select bal from {table} where custid = {id}"))?;
+    let value = client.query_scalar(&format!("select bal from {table} where custid = {id}"))?;
     value.parse().map_err(|source| WorkloadError::InvalidBalance { value, source })
 }
 
-fn add(client: &mut Client<'_>, table: &str, id: &str, amount: i64) -> Done {
+fn add(client: &mut Client<'_>, table: &str, id: &str, amount: i64) -> WorkloadResult {
     client.run(&format!("update {table} set bal = bal + {amount} where custid = {id}"))
 }
 
 /// Looks a customer up by name. Nine in ten are among the first hundred.
-fn customer(client: &mut Client<'_>, all: u64) -> Result<String, WorkloadError> {
-    let among = if client.chance(90) { 100 } else { all };
+fn customer(client: &mut Client<'_>, customers: u64) -> Result<String, WorkloadError> {
+    let among = if client.chance(90) { 100 } else { customers };
     let number = client.rng.between(1, among);
-    client.value(&format!("select custid from accounts where name = 'c{number}'"))
+    client.query_scalar(&format!("select custid from accounts where name = 'c{number}'"))
 }
 
 /// Returns the change in the bank's total balance, or `None` on insufficient funds.
-fn transact(client: &mut Client<'_>, kind: &str, all: u64) -> Result<Option<i64>, WorkloadError> {
-    let (id, amount) = (&customer(client, all)?, client.rng.between(1, 2_000) as i64);
+fn transact(
+    client: &mut Client<'_>,
+    kind: &str,
+    customers: u64,
+) -> Result<Option<i64>, WorkloadError> {
+    let (id, amount) = (&customer(client, customers)?, client.rng.between(1, 2_000) as i64);
     let both = |client: &mut Client<'_>| {
         Ok::<_, WorkloadError>((balance(client, "savings", id)?, balance(client, "checking", id)?))
     };
@@ -38,13 +42,13 @@ fn transact(client: &mut Client<'_>, kind: &str, all: u64) -> Result<Option<i64>
             ("checking", -amount - if savings + checking < amount { 100 } else { 0 })
         }
         "amalgamate" => {
-            let (other, (savings, checking)) = (customer(client, all)?, both(client)?);
+            let (other, (savings, checking)) = (customer(client, customers)?, both(client)?);
             add(client, "savings", id, -savings)?;
             add(client, "checking", id, -checking)?;
             return add(client, "checking", &other, savings + checking).map(|()| Some(0));
         }
         "send-payment" if balance(client, "checking", id)? >= amount => {
-            let other = customer(client, all)?;
+            let other = customer(client, customers)?;
             add(client, "checking", id, -amount)?;
             return add(client, "checking", &other, amount).map(|()| Some(0));
         }
@@ -53,28 +57,29 @@ fn transact(client: &mut Client<'_>, kind: &str, all: u64) -> Result<Option<i64>
     add(client, table, id, amount).map(|()| Some(amount))
 }
 
-pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
-    let all = args.scale * 1_000;
+pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResult {
+    let customers = args.scale * 1_000;
     client.run("create table accounts (name text primary key, custid bigint)")?;
     client.run(&format!(
-        "insert into accounts select 'c' || i, i from generate_series(1, {all}) as i"
+        "insert into accounts select 'c' || i, i from generate_series(1, {customers}) as i"
     ))?;
     for table in ["savings", "checking"] {
         client.run(&format!("create table {table} (custid bigint primary key, bal bigint)"))?;
-        client.run(&format!("insert into {table} select custid, {OPENING} from accounts"))?;
+        client
+            .run(&format!("insert into {table} select custid, {INITIAL_BALANCE} from accounts"))?;
     }
-    let mut money = 2 * OPENING * all as i64;
+    let mut expected_total = 2 * INITIAL_BALANCE * customers as i64;
     for _ in 0..args.transactions {
         // 15 % each, and the rest are payments.
         let kinds =
             ["amalgamate", "balance", "deposit-checking", "transact-savings", "write-check"];
         let kind =
             kinds.get(client.rng.below(100) as usize / 15).copied().unwrap_or("send-payment");
-        client.count(kind);
+        client.start_txn(kind);
         client.run("begin isolation level serializable")?;
-        let brought = transact(client, kind, all)?;
-        money += brought.unwrap_or(0);
-        client.run(if brought.is_some() { "commit" } else { "rollback" })?;
+        let delta = transact(client, kind, customers)?;
+        expected_total += delta.unwrap_or(0);
+        client.run(if delta.is_some() { "commit" } else { "rollback" })?;
     }
-    client.check(&format!("select sum(s.bal + c.bal) from savings s join checking c using (custid) except select {money}"))
+    client.check(&format!("select sum(s.bal + c.bal) from savings s join checking c using (custid) except select {expected_total}"))
 }

@@ -1,13 +1,13 @@
 //! TPC-C's five transactions (clauses 2.4 to 2.8) in the standard mix. Warehouses are assigned to
 //! shards round-robin.
 
-use super::{Client, Done, Workload, WorkloadError};
+use super::{Client, WorkloadArgs, WorkloadError, WorkloadResult};
 
 const ITEMS: u64 = 1_000;
 const CUSTOMERS: u64 = 30;
 
 /// Rows that break the consistency conditions 1 to 5, 8 and 12 of clause 3.3.2, and stock that does not match the orders.
-const BROKEN: [&str; 8] = [
+const CONSISTENCY_CHECKS: [&str; 8] = [
     "select w_id from warehouse where w_ytd <> (select sum(d_ytd) from district where d_w_id = w_id)",
     "select d_id from district where d_next_o_id - 1 <> (select max(o_id) from orders where o_w_id = d_w_id and o_d_id = d_id)",
     "select no_d_id from new_order group by no_w_id, no_d_id having max(no_o_id) - min(no_o_id) + 1 <> count(*)",
@@ -25,26 +25,26 @@ const BROKEN: [&str; 8] = [
 
 /// Where and when a transaction is entered.
 struct Terminal<'w> {
-    args: &'w Workload,
+    args: &'w WorkloadArgs,
     /// The warehouse and the district.
     w: u64,
     d: u64,
     now: String,
 }
 
-pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
+pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResult {
     let bounds: Vec<String> = (2..=args.scale + 1).map(|it| it.to_string()).collect();
     let tables = include_str!("tpcc.sql").replace(":bounds", &bounds.join(", "));
     client.run(&tables.replace(":warehouses", &args.scale.to_string()))?;
     for second in 0..args.transactions {
         let now = format!("timestamptz '2024-01-02' + interval '{second} seconds'");
-        let at = Terminal {
+        let terminal = Terminal {
             args,
             w: client.rng.between(1, args.scale),
             d: client.rng.between(1, 10),
             now,
         };
-        let (kind, body): (_, fn(&mut Client<'_>, &Terminal<'_>) -> Done) =
+        let (kind, body): (_, fn(&mut Client<'_>, &Terminal<'_>) -> WorkloadResult) =
             match client.rng.below(100) {
                 0..45 => ("new-order", new_order),
                 45..88 => ("payment", payment),
@@ -52,51 +52,51 @@ pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
                 92..96 => ("delivery", delivery),
                 _ => ("stock-level", stock_level),
             };
-        client.count(kind);
+        client.start_txn(kind);
         client.run("begin")?;
-        body(client, &at)?;
+        body(client, &terminal)?;
     }
-    BROKEN.iter().try_for_each(|sql| client.check(sql))
+    CONSISTENCY_CHECKS.iter().try_for_each(|sql| client.check(sql))
 }
 
 /// TPC-C's NURand over `1..=max`.
-fn skewed(client: &mut Client<'_>, mask: u64, most: u64) -> u64 {
-    (client.rng.between(0, mask) | client.rng.between(1, most)) % most + 1
+fn nurand(client: &mut Client<'_>, mask: u64, max: u64) -> u64 {
+    (client.rng.between(0, mask) | client.rng.between(1, max)) % max + 1
 }
 
 /// A remote warehouse with probability `percent`, otherwise the home warehouse.
-fn warehouse(client: &mut Client<'_>, at: &Terminal<'_>, percent: u64) -> u64 {
-    let all = at.args.scale;
+fn warehouse(client: &mut Client<'_>, terminal: &Terminal<'_>, percent: u64) -> u64 {
+    let all = terminal.args.scale;
     if all > 1 && client.chance(percent) {
-        (at.w + client.rng.below(all - 1)) % all + 1
+        (terminal.w + client.rng.below(all - 1)) % all + 1
     } else {
-        at.w
+        terminal.w
     }
 }
 
 /// A customer: by number, or the middle one of those with a last name.
 fn customer(client: &mut Client<'_>, w: u64, d: u64) -> Result<String, WorkloadError> {
     if client.chance(40) {
-        return Ok(skewed(client, 7, CUSTOMERS).to_string());
+        return Ok(nurand(client, 7, CUSTOMERS).to_string());
     }
-    let last = skewed(client, 3, 10) - 1;
-    let all = client.ask(&format!(
+    let last = nurand(client, 3, 10) - 1;
+    let all = client.query(&format!(
         "select c_id from customer where c_w_id = {w} and c_d_id = {d} and c_last = 'last {last}' order by c_first"
     ))?;
     all.get(all.len().saturating_sub(1) / 2).map(|it| it.concat()).ok_or(WorkloadError::NoCustomer)
 }
 
-fn new_order(client: &mut Client<'_>, at: &Terminal<'_>) -> Done {
-    let Terminal { args, w, d, now } = at;
-    let (c, count) = (skewed(client, 7, CUSTOMERS), client.rng.between(5, 15));
+fn new_order(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult {
+    let Terminal { args, w, d, now } = terminal;
+    let (c, count) = (nurand(client, 7, CUSTOMERS), client.rng.between(5, 15));
     let suppliers: Vec<u64> =
-        (0..count).map(|_| warehouse(client, at, args.remote_lines)).collect();
+        (0..count).map(|_| warehouse(client, terminal, args.remote_lines)).collect();
     let local = u8::from(suppliers.iter().all(|it| it == w));
-    client.value(&format!(
+    client.query_scalar(&format!(
         "select c_discount, c_last, c_credit, w_tax from customer, warehouse \
         where w_id = {w} and c_w_id = w_id and c_d_id = {d} and c_id = {c}"
     ))?;
-    let o = client.value(&format!(
+    let o = client.query_scalar(&format!(
         "update district set d_next_o_id = d_next_o_id + 1 where d_w_id = {w} and d_id = {d} returning d_next_o_id - 1, d_tax"
     ))?;
     client.run(&format!(
@@ -105,12 +105,12 @@ fn new_order(client: &mut Client<'_>, at: &Terminal<'_>) -> Done {
     client.run(&format!("insert into new_order values ({w}, {d}, {o})"))?;
     for (line, from) in (1..).zip(suppliers) {
         // One order in a hundred ends with an item that does not exist.
-        let item = if line == count && client.chance(1) { 0 } else { skewed(client, 63, ITEMS) };
-        let found =
-            client.ask(&format!("select i_price, i_name, i_data from item where i_id = {item}"))?;
+        let item = if line == count && client.chance(1) { 0 } else { nurand(client, 63, ITEMS) };
+        let found = client
+            .query(&format!("select i_price, i_name, i_data from item where i_id = {item}"))?;
         let Some(price) = found.first().map(|it| &it[0]) else { return client.run("rollback") };
         let (n, remote) = (client.rng.between(1, 10), u8::from(from != *w));
-        let info = client.value(&format!(
+        let info = client.query_scalar(&format!(
             "update stock set s_quantity = s_quantity - {n} + case when s_quantity >= {n} + 10 then 0 else 91 end, \
             s_ytd = s_ytd + {n}, s_order_cnt = s_order_cnt + 1, s_remote_cnt = s_remote_cnt + {remote} \
             where s_w_id = {from} and s_i_id = {item} returning s_dist_{d:02}, s_quantity, s_data"
@@ -122,52 +122,52 @@ fn new_order(client: &mut Client<'_>, at: &Terminal<'_>) -> Done {
     client.run("commit")
 }
 
-fn payment(client: &mut Client<'_>, at: &Terminal<'_>) -> Done {
-    let Terminal { args, w, d, now } = at;
+fn payment(client: &mut Client<'_>, terminal: &Terminal<'_>) -> WorkloadResult {
+    let Terminal { args, w, d, now } = terminal;
     let cents = client.rng.between(100, 500_000);
     let amount = format!("{}.{:02}", cents / 100, cents % 100);
-    let house = client.value(&format!(
+    let warehouse_name = client.query_scalar(&format!(
         "update warehouse set w_ytd = w_ytd + {amount} where w_id = {w} returning w_name"
     ))?;
-    let district = client.value(&format!(
+    let district = client.query_scalar(&format!(
         "update district set d_ytd = d_ytd + {amount} where d_w_id = {w} and d_id = {d} returning d_name"
     ))?;
-    let c_w = warehouse(client, at, args.remote_payments);
+    let c_w = warehouse(client, terminal, args.remote_payments);
     let c_d = if c_w == *w { *d } else { client.rng.between(1, 10) };
     let c = customer(client, c_w, c_d)?;
-    client.value(&format!(
+    client.query_scalar(&format!(
         "update customer set c_balance = c_balance - {amount}, c_ytd_payment = c_ytd_payment + {amount}, \
         c_payment_cnt = c_payment_cnt + 1, \
         c_data = case c_credit when 'BC' then substr('{c} {c_d} {c_w} {d} {w} {amount} ' || c_data, 1, 500) else c_data end \
         where c_w_id = {c_w} and c_d_id = {c_d} and c_id = {c} returning c_balance, c_data"
     ))?;
-    client.run(&format!("insert into history values ({w}, {d}, {c_w}, {c_d}, {c}, {now}, {amount}, '{house}    {district}')"))?;
+    client.run(&format!("insert into history values ({w}, {d}, {c_w}, {c_d}, {c}, {now}, {amount}, '{warehouse_name}    {district}')"))?;
     client.run("commit")
 }
 
-fn order_status(client: &mut Client<'_>, &Terminal { w, d, .. }: &Terminal<'_>) -> Done {
+fn order_status(client: &mut Client<'_>, &Terminal { w, d, .. }: &Terminal<'_>) -> WorkloadResult {
     let c = customer(client, w, d)?;
-    client.value(&format!("select c_balance, c_first, c_last from customer where c_w_id = {w} and c_d_id = {d} and c_id = {c}"))?;
-    let o = client.value(&format!(
+    client.query_scalar(&format!("select c_balance, c_first, c_last from customer where c_w_id = {w} and c_d_id = {d} and c_id = {c}"))?;
+    let o = client.query_scalar(&format!(
         "select o_id, o_entry_d, o_carrier_id from orders where o_w_id = {w} and o_d_id = {d} and o_c_id = {c} \
         order by o_id desc limit 1"
     ))?;
-    client.value(&format!(
+    client.query_scalar(&format!(
         "select ol_i_id, ol_supply_w_id, ol_quantity, ol_amount, ol_delivery_d from order_line \
         where ol_w_id = {w} and ol_d_id = {d} and ol_o_id = {o} order by ol_number"
     ))?;
     client.run("commit")
 }
 
-fn delivery(client: &mut Client<'_>, Terminal { w, now, .. }: &Terminal<'_>) -> Done {
+fn delivery(client: &mut Client<'_>, Terminal { w, now, .. }: &Terminal<'_>) -> WorkloadResult {
     let carrier = client.rng.between(1, 10);
     for d in 1..=10 {
         let waiting = format!("from new_order where no_w_id = {w} and no_d_id = {d}");
-        let oldest =
-            client.ask(&format!("select no_o_id {waiting} order by no_o_id limit 1 for update"))?;
+        let oldest = client
+            .query(&format!("select no_o_id {waiting} order by no_o_id limit 1 for update"))?;
         let Some(o) = oldest.first().map(|it| &it[0]) else { continue };
         client.run(&format!("delete {waiting} and no_o_id = {o}"))?;
-        let c = client.value(&format!(
+        let c = client.query_scalar(&format!(
             "update orders set o_carrier_id = {carrier} where o_w_id = {w} and o_d_id = {d} and o_id = {o} returning o_c_id"
         ))?;
         let lines = format!("where ol_w_id = {w} and ol_d_id = {d} and ol_o_id = {o}");
@@ -180,11 +180,12 @@ fn delivery(client: &mut Client<'_>, Terminal { w, now, .. }: &Terminal<'_>) -> 
     client.run("commit")
 }
 
-fn stock_level(client: &mut Client<'_>, Terminal { w, d, .. }: &Terminal<'_>) -> Done {
-    let next = client
-        .value(&format!("select d_next_o_id from district where d_w_id = {w} and d_id = {d}"))?;
+fn stock_level(client: &mut Client<'_>, Terminal { w, d, .. }: &Terminal<'_>) -> WorkloadResult {
+    let next = client.query_scalar(&format!(
+        "select d_next_o_id from district where d_w_id = {w} and d_id = {d}"
+    ))?;
     let low = client.rng.between(10, 20);
-    client.value(&format!(
+    client.query_scalar(&format!(
         "select count(distinct s_i_id) from order_line join stock on s_w_id = ol_w_id and s_i_id = ol_i_id \
         where ol_w_id = {w} and ol_d_id = {d} and ol_o_id >= {next} - 20 and ol_o_id < {next} and s_quantity < {low}"
     ))?;

@@ -1,11 +1,11 @@
 //! YCSB's core workloads A to F (Cooper and others, 2010) on one table that is sharded by the hash of its key.
 
-use super::{Client, Done, Name, Workload};
+use super::{Client, WorkloadArgs, WorkloadKind, WorkloadResult};
 
 /// YCSB's Zipfian constant.
 const SKEW: f64 = 0.99;
 
-pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
+pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResult {
     let mut records = args.scale * 1_000;
     let columns: Vec<String> = (0..10).map(|at| format!("field{at} text")).collect();
     let fields = vec![format!("'{:0100}'", 0); 10].join(", ");
@@ -21,26 +21,27 @@ pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
         total += (rank as f64).powf(-SKEW);
         weights.push(total);
     }
-    let (percent, usual, other) = match args.name {
-        Name::YcsbA => (50, "read", "update"),
-        Name::YcsbB => (95, "read", "update"),
-        Name::YcsbD => (95, "read", "insert"),
-        Name::YcsbE => (95, "scan", "insert"),
-        Name::YcsbF => (50, "read", "read-modify-write"),
+    let (percent, primary_op, secondary_op) = match args.name {
+        WorkloadKind::YcsbA => (50, "read", "update"),
+        WorkloadKind::YcsbB => (95, "read", "update"),
+        WorkloadKind::YcsbD => (95, "read", "insert"),
+        WorkloadKind::YcsbE => (95, "scan", "insert"),
+        WorkloadKind::YcsbF => (50, "read", "read-modify-write"),
         _ => (100, "read", "read"),
     };
-    for turn in 1..=args.transactions {
-        let drawn = total * client.rng.below(1 << 40) as f64 / (1_u64 << 40) as f64;
-        let rank = weights.partition_point(|it| *it < drawn) as u64;
-        let key = if args.name == Name::YcsbD { records - rank } else { rank + 1 };
+    for txn_number in 1..=args.transactions {
+        let sample = total * client.rng.below(1 << 40) as f64 / (1_u64 << 40) as f64;
+        let rank = weights.partition_point(|it| *it < sample) as u64;
+        let key = if args.name == WorkloadKind::YcsbD { records - rank } else { rank + 1 };
         let (field, length) = (client.rng.below(10), client.rng.between(1, 100));
         let read = format!("select * from usertable where ycsb_key = {key}");
-        let update =
-            format!("update usertable set field{field} = '{turn:0100}' where ycsb_key = {key}");
-        let kind = if client.chance(percent) { usual } else { other };
-        client.count(kind);
+        let update = format!(
+            "update usertable set field{field} = '{txn_number:0100}' where ycsb_key = {key}"
+        );
+        let kind = if client.chance(percent) { primary_op } else { secondary_op };
+        client.start_txn(kind);
         match kind {
-            "read" => drop(client.value(&read)?),
+            "read" => drop(client.query_scalar(&read)?),
             "update" => client.run(&update)?,
             "scan" => client.run(&format!(
                 "select * from usertable where ycsb_key >= {key} order by 1 limit {length}"
@@ -50,7 +51,7 @@ pub(super) fn run(client: &mut Client<'_>, args: &Workload) -> Done {
                 client.run(&format!("insert into usertable values ({records}, {fields})"))?;
             }
             _ => {
-                client.value(&format!("begin; {read} for update"))?;
+                client.query_scalar(&format!("begin; {read} for update"))?;
                 client.run(&format!("{update}; commit"))?;
             }
         }

@@ -4,21 +4,21 @@ use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
-use super::{Count, Fate, SEEDS_SHOWN, Summary};
+use super::{ExpectationCounts, MAX_LISTED_SEEDS, SeedOutcome, SweepSummary};
 
-const REMARKS_SHOWN: usize = 20;
+const MAX_LISTED_REMARKS: usize = 20;
 
-impl Summary {
+impl SweepSummary {
     /// The counts, followed by duplicate and missing seeds.
     #[must_use]
-    pub fn shown(&self) -> String {
-        let (mut text, missing) = (self.counts(), self.missing());
-        if self.repeated > 0 {
-            let _ = writeln!(text, "  {} lines were there again and count once", self.repeated);
+    pub fn render(&self) -> String {
+        let (mut text, missing) = (self.render_counts(), self.missing());
+        if self.duplicates > 0 {
+            let _ = writeln!(text, "  {} lines were there again and count once", self.duplicates);
         }
         if !missing.is_empty() {
             let more = self.missing_count() - missing.len() as u64;
-            let _ = writeln!(text, "  missing seeds: {}", listed(&missing, more));
+            let _ = writeln!(text, "  missing seeds: {}", format_list(&missing, more));
         }
         text
     }
@@ -27,8 +27,8 @@ impl Summary {
     #[must_use]
     pub fn json(&self) -> Value {
         let expectations = self.expectations();
-        let expectation = |(text, count): (&String, &Count)| {
-            let Count { held, undecided, untested, all } = *count;
+        let expectation = |(text, count): (&String, &ExpectationCounts)| {
+            let ExpectationCounts { held, undecided, untested, total: all } = *count;
             let failed = all - held - undecided - untested;
             json!({
                 "text": text, "all": all, "held": held, "failed": failed, "undecided": undecided,
@@ -37,8 +37,9 @@ impl Summary {
         };
         let metric = |(name, mut values): (String, Vec<(f64, String)>)| {
             values.sort_by(|one, two| one.0.total_cmp(&two.0));
-            let at =
-                |share: usize| values.get((values.len().max(1) - 1) * share / 100).map(|it| it.0);
+            let at = |percentile: usize| {
+                values.get((values.len().max(1) - 1) * percentile / 100).map(|it| it.0)
+            };
             (name, json!({ "least": at(0), "median": at(50), "most": at(100) }))
         };
         let remark = |((line, message), seeds): ((u64, String), u64)| json!({ "line": line, "message": message, "seeds": seeds });
@@ -47,8 +48,8 @@ impl Summary {
             "text": self.digest,
             "range": [self.range.start, self.range.end],
             "seeds": self.seeds.len(),
-            "repeated": self.repeated,
-            "held": self.seeds_where(|value| Fate::of(value) == Fate::Held).len(),
+            "repeated": self.duplicates,
+            "held": self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Passed).len(),
             "failing": self.failing(),
             "undecided": self.undecided(),
             "untested": self.untested(),
@@ -62,7 +63,7 @@ impl Summary {
     }
 
     #[must_use]
-    pub fn counts(&self) -> String {
+    pub fn render_counts(&self) -> String {
         let mut text = format!("{}: {} seeds", self.title, self.seeds.len());
         let (failing, undecided, untested) = (self.failing(), self.undecided(), self.untested());
         let held = self.seeds.len() - failing.len() - undecided.len() - untested.len();
@@ -77,10 +78,12 @@ impl Summary {
         text.push('\n');
         let truncated = self.truncated();
         if !truncated.is_empty() {
-            let (count, list) = (truncated.len(), list(&truncated));
+            let (count, list) = (truncated.len(), format_seeds(&truncated));
             let _ = writeln!(text, "  {count} were cut before their end: {list}");
         }
-        for (expectation, Count { held, undecided, untested, all }) in self.expectations() {
+        for (expectation, ExpectationCounts { held, undecided, untested, total: all }) in
+            self.expectations()
+        {
             let _ = write!(text, "  {held:>8} of {all}  {expectation}");
             for (count, word) in [(undecided, "not decided"), (untested, "not put to the test")] {
                 if count > 0 {
@@ -90,48 +93,49 @@ impl Summary {
             text.push('\n');
         }
         let remarks = self.remarks();
-        for ((line, message), seeds) in remarks.iter().take(REMARKS_SHOWN) {
+        for ((line, message), seeds) in remarks.iter().take(MAX_LISTED_REMARKS) {
             let _ = writeln!(
                 text,
                 "  remark on line {line} ({seeds} of {}): {message}",
                 self.seeds.len()
             );
         }
-        if let more @ 1.. = remarks.len().saturating_sub(REMARKS_SHOWN) {
+        if let more @ 1.. = remarks.len().saturating_sub(MAX_LISTED_REMARKS) {
             let _ = writeln!(text, "  and {more} more remarks; --json has them all");
         }
-        let mut same = 0;
+        let mut constant_metrics = 0;
         for (name, mut values) in self.metrics() {
             values.sort_by(|one, two| one.0.total_cmp(&two.0));
-            let at = |share: usize| &values[(values.len() - 1) * share / 100];
+            let at = |percentile: usize| &values[(values.len() - 1) * percentile / 100];
             if at(0).0 < at(100).0 {
-                let (least, middle, most) = (&at(0).1, &at(50).1, &at(100).1);
-                let _ = writeln!(text, "  {name}: least {least}, median {middle}, most {most}");
+                let (min, median, max) = (&at(0).1, &at(50).1, &at(100).1);
+                let _ = writeln!(text, "  {name}: least {min}, median {median}, most {max}");
             } else {
-                same += 1;
+                constant_metrics += 1;
             }
         }
-        let _ = writeln!(text, "  {same} figures were the same with every seed");
+        let _ = writeln!(text, "  {constant_metrics} figures were the same with every seed");
         if !failing.is_empty() {
-            let _ = writeln!(text, "  failing seeds: {}", list(&failing));
+            let _ = writeln!(text, "  failing seeds: {}", format_seeds(&failing));
         }
         if !undecided.is_empty() {
-            let _ = writeln!(text, "  seeds that were not decided: {}", list(&undecided));
+            let _ = writeln!(text, "  seeds that were not decided: {}", format_seeds(&undecided));
         }
         if !untested.is_empty() {
-            let _ = writeln!(text, "  seeds that put some law to no test: {}", list(&untested));
+            let _ =
+                writeln!(text, "  seeds that put some law to no test: {}", format_seeds(&untested));
         }
         text
     }
 }
 
 /// The first few numbers of a list, and how many more there are.
-fn list(numbers: &[u64]) -> String {
-    let first = &numbers[..numbers.len().min(SEEDS_SHOWN)];
-    listed(first, (numbers.len() - first.len()) as u64)
+fn format_seeds(numbers: &[u64]) -> String {
+    let first = &numbers[..numbers.len().min(MAX_LISTED_SEEDS)];
+    format_list(first, (numbers.len() - first.len()) as u64)
 }
 
-fn listed(numbers: &[u64], more: u64) -> String {
+fn format_list(numbers: &[u64], more: u64) -> String {
     let first: Vec<String> = numbers.iter().map(u64::to_string).collect();
     let rest = if more > 0 { format!(" and {more} more") } else { String::new() };
     first.join(" ") + &rest

@@ -3,22 +3,22 @@
 //! Published hashes must match production systems bit for bit. None is used for security.
 
 mod crc;
-mod family;
 mod fnv;
-mod fold;
+mod function;
 mod md5;
 pub mod merkle;
 mod murmur3;
 mod siphash;
+mod stable;
 mod xxhash;
 
 pub use crc::crc16;
-pub use family::Family;
 pub use fnv::{fnv1a_32, fnv1a_64};
-pub use fold::{Digest, Fold, Published};
+pub use function::HashFunction;
 pub use md5::{md5, random_token};
-pub use murmur3::{Tail, cassandra_token, murmur3};
+pub use murmur3::{TailMode, cassandra_token, murmur3};
 pub use siphash::{sip13, sip24};
+pub use stable::{Digest, Prehashed, StableHasher};
 pub use xxhash::{xxh3, xxh3_128, xxh64};
 
 /// The SplitMix64 finalizer, a bijection on `u64`.

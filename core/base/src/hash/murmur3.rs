@@ -5,14 +5,14 @@
 
 /// How the bytes after the last whole block are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tail {
+pub enum TailMode {
     /// As the reference reads them: a byte is 0 to 255.
     Unsigned,
     /// As Cassandra reads them: a byte is -128 to 127.
     Signed,
 }
 
-impl Tail {
+impl TailMode {
     const fn widen(self, byte: u8) -> u64 {
         match self {
             Self::Unsigned => byte as u64,
@@ -24,55 +24,55 @@ impl Tail {
 const C1: u64 = 0x87c3_7b91_1142_53d5;
 const C2: u64 = 0x4cf5_ad43_2745_937f;
 
-const fn first(k1: u64) -> u64 {
+const fn mix_k1(k1: u64) -> u64 {
     k1.wrapping_mul(C1).rotate_left(31).wrapping_mul(C2)
 }
 
-const fn second(k2: u64) -> u64 {
+const fn mix_k2(k2: u64) -> u64 {
     k2.wrapping_mul(C2).rotate_left(33).wrapping_mul(C1)
 }
 
-const fn finish(h: u64) -> u64 {
+const fn fmix64(h: u64) -> u64 {
     let h = (h ^ (h >> 33)).wrapping_mul(0xff51_afd7_ed55_8ccd);
     let h = (h ^ (h >> 33)).wrapping_mul(0xc4ce_b9fe_1a85_ec53);
     h ^ (h >> 33)
 }
 
-fn word(bytes: &[u8]) -> u64 {
+fn read_le(bytes: &[u8]) -> u64 {
     bytes.iter().rev().fold(0, |word, &byte| word << 8 | u64::from(byte))
 }
 
 /// Both halves of MurmurHash3 x64 128.
 #[must_use]
-pub fn murmur3(bytes: &[u8], seed: u64, tail: Tail) -> (u64, u64) {
+pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> (u64, u64) {
     let (mut h1, mut h2) = (seed, seed);
     let mut blocks = bytes.chunks_exact(16);
     for block in &mut blocks {
         let (low, high) = block.split_at(8);
-        h1 ^= first(word(low));
+        h1 ^= mix_k1(read_le(low));
         h1 = h1.rotate_left(27).wrapping_add(h2);
         h1 = h1.wrapping_mul(5).wrapping_add(0x52dc_e729);
-        h2 ^= second(word(high));
+        h2 ^= mix_k2(read_le(high));
         h2 = h2.rotate_left(31).wrapping_add(h1);
         h2 = h2.wrapping_mul(5).wrapping_add(0x3849_5ab5);
     }
     let (mut k1, mut k2) = (0, 0);
-    for (place, &byte) in (0_u32..).zip(blocks.remainder()) {
+    for (index, &byte) in (0_u32..).zip(blocks.remainder()) {
         let bits = tail.widen(byte);
-        if place < 8 {
-            k1 ^= bits << (8 * place);
+        if index < 8 {
+            k1 ^= bits << (8 * index);
         } else {
-            k2 ^= bits << (8 * (place - 8));
+            k2 ^= bits << (8 * (index - 8));
         }
     }
-    h2 ^= second(k2);
-    h1 ^= first(k1);
+    h2 ^= mix_k2(k2);
+    h1 ^= mix_k1(k1);
     h1 ^= bytes.len() as u64;
     h2 ^= bytes.len() as u64;
     h1 = h1.wrapping_add(h2);
     h2 = h2.wrapping_add(h1);
-    h1 = finish(h1);
-    h2 = finish(h2);
+    h1 = fmix64(h1);
+    h2 = fmix64(h2);
     h1 = h1.wrapping_add(h2);
     h2 = h2.wrapping_add(h1);
     (h1, h2)
@@ -85,7 +85,7 @@ pub fn cassandra_token(key: &[u8]) -> i64 {
     if key.is_empty() {
         return i64::MIN;
     }
-    match murmur3(key, 0, Tail::Signed).0 as i64 {
+    match murmur3(key, 0, TailMode::Signed).0 as i64 {
         i64::MIN => i64::MAX,
         token => token,
     }
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn the_published_values_hold() {
-        let hash = |text: &str, seed| murmur3(text.as_bytes(), seed, Tail::Unsigned);
+        let hash = |text: &str, seed| murmur3(text.as_bytes(), seed, TailMode::Unsigned);
         assert_eq!(hash("", 0), (0, 0));
         assert_eq!(hash("hell", 0), (0x6299_4269_3e10_f867, 0x92db_0b82_baeb_5347));
         assert_eq!(hash("hello ", 2), (0x8a48_6b23_f422_e826, 0xf962_a2c5_8947_765f));
@@ -115,11 +115,11 @@ mod tests {
         let mut all = Vec::new();
         for len in 0..256_u64 {
             let key: Vec<u8> = (0..len).map(|byte| byte as u8).collect();
-            let (h1, h2) = murmur3(&key, 256 - len, Tail::Unsigned);
+            let (h1, h2) = murmur3(&key, 256 - len, TailMode::Unsigned);
             all.extend_from_slice(&h1.to_le_bytes());
             all.extend_from_slice(&h2.to_le_bytes());
         }
-        assert_eq!(murmur3(&all, 0, Tail::Unsigned).0 as u32, 0x6384_ba69);
+        assert_eq!(murmur3(&all, 0, TailMode::Unsigned).0 as u32, 0x6384_ba69);
     }
 
     #[test]
@@ -130,7 +130,10 @@ mod tests {
         assert_eq!(cassandra_token(&1_i32.to_be_bytes()), -4_069_959_284_402_364_209);
         assert_eq!(cassandra_token(b""), i64::MIN);
         let high: Vec<u8> = (0x80..0xa0).collect();
-        assert_eq!(murmur3(&high, 0, Tail::Signed), murmur3(&high, 0, Tail::Unsigned));
-        assert_ne!(murmur3(&high[1..], 0, Tail::Signed), murmur3(&high[1..], 0, Tail::Unsigned));
+        assert_eq!(murmur3(&high, 0, TailMode::Signed), murmur3(&high, 0, TailMode::Unsigned));
+        assert_ne!(
+            murmur3(&high[1..], 0, TailMode::Signed),
+            murmur3(&high[1..], 0, TailMode::Unsigned)
+        );
     }
 }

@@ -26,12 +26,12 @@ impl CountMin {
 
     /// Sizes the sketch for ε = `error` and δ = `probability`, both in millionths.
     #[must_use]
-    pub fn within(error: u32, chance: u32) -> Self {
+    pub fn with_error_bound(error: u32, probability: u32) -> Self {
         let width = 2_718_282_u32.div_ceil(error.max(1));
         // Computes ln(1/δ) by repeated division, with extra precision so that rounding loses no
         // row.
         let (mut depth, mut left) = (0, 1_000_000_000_000_u64);
-        while left > u64::from(chance.max(1)) * 1_000_000 {
+        while left > u64::from(probability.max(1)) * 1_000_000 {
             left = left / 1_000_000 * 367_879 + left % 1_000_000 * 367_879 / 1_000_000;
             depth += 1;
         }
@@ -49,11 +49,11 @@ impl CountMin {
         self.total
     }
 
-    pub fn add(&mut self, hash: u64, times: u32) {
-        self.total += u64::from(times);
+    pub fn add(&mut self, hash: u64, weight: u32) {
+        self.total += u64::from(weight);
         for row in 0..self.depth {
             let cell = self.cell(hash, row);
-            self.cells[cell] = self.cells[cell].saturating_add(times);
+            self.cells[cell] = self.cells[cell].saturating_add(weight);
         }
     }
 
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn a_count_is_never_low_and_seldom_far_too_high() {
-        let mut sketch = CountMin::within(10_000, 50_000);
+        let mut sketch = CountMin::with_error_bound(10_000, 50_000);
         assert_eq!(sketch.size(), (272, 3));
         let mut rng = Rng::derive(4, 1);
         let mut truth = alloc::vec![0_u32; 3_000];
@@ -100,6 +100,6 @@ mod tests {
         assert_eq!((sketch.count(9), sketch.total()), (5, 5));
         sketch.add(1, u32::MAX);
         assert_eq!(sketch.count(1), u32::MAX);
-        assert_eq!(CountMin::within(0, 0).size(), (WIDTH_MAX, 14));
+        assert_eq!(CountMin::with_error_bound(0, 0).size(), (WIDTH_MAX, 14));
     }
 }

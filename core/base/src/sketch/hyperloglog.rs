@@ -26,8 +26,8 @@ impl HyperLogLog {
     pub fn add(&mut self, hash: u64) {
         let register = (hash >> (64 - self.precision)) as usize;
         // A sentinel bit bounds the run of zeros.
-        let run = ((hash << self.precision) | 1 << (self.precision - 1)).leading_zeros() + 1;
-        self.registers[register] = self.registers[register].max(run as u8);
+        let rank = ((hash << self.precision) | 1 << (self.precision - 1)).leading_zeros() + 1;
+        self.registers[register] = self.registers[register].max(rank as u8);
     }
 
     /// Unions `other` into this sketch; returns false if the precisions differ.
@@ -47,9 +47,9 @@ impl HyperLogLog {
     }
 
     /// Merges one register of another sketch of the same precision.
-    pub fn raise(&mut self, register: usize, run: u8) {
+    pub fn merge_register(&mut self, register: usize, rank: u8) {
         if let Some(mine) = self.registers.get_mut(register) {
-            *mine = run.min(64).max(*mine);
+            *mine = rank.min(64).max(*mine);
         }
     }
 

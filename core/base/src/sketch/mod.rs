@@ -9,4 +9,4 @@ mod space_saving;
 
 pub use count_min::CountMin;
 pub use hyperloglog::HyperLogLog;
-pub use space_saving::{Heavy, SpaceSaving};
+pub use space_saving::{HeavyHitter, SpaceSaving};

@@ -7,32 +7,32 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Heavy {
+pub struct HeavyHitter {
     pub key: String,
     /// Upper bound on the key's frequency.
     pub count: u64,
     /// Count inherited on eviction.
-    pub over: u64,
+    pub max_error: u64,
 }
 
 #[derive(Clone, Debug)]
 pub struct SpaceSaving {
-    most: usize,
+    capacity: usize,
     total: u64,
     /// Indexes are stable; `heap` orders them.
-    counters: Vec<Heavy>,
+    counters: Vec<HeavyHitter>,
     hashes: Vec<u64>,
     /// Binary min-heap of `(count, counter index)`.
     heap: Vec<(u64, u32)>,
-    at: Vec<u32>,
-    found: Places,
+    heap_positions: Vec<u32>,
+    index: CounterIndex,
 }
 
 /// Linear-probing hash table. A slot holds a counter index plus one, or 0 if empty.
 #[derive(Clone, Debug)]
-struct Places(Vec<u32>);
+struct CounterIndex(Vec<u32>);
 
-impl Places {
+impl CounterIndex {
     /// Keeps the load factor at or below 1/4.
     fn new(counters: usize) -> Self {
         Self(alloc::vec![0; (counters * 4).next_power_of_two()])
@@ -42,7 +42,7 @@ impl Places {
         hash as usize & (self.0.len() - 1)
     }
 
-    fn after(&self, slot: usize) -> usize {
+    fn next_slot(&self, slot: usize) -> usize {
         (slot + 1) & (self.0.len() - 1)
     }
 
@@ -59,16 +59,16 @@ impl Places {
     /// Backward-shift deletion.
     fn remove(&mut self, hash: u64, hashes: &[u64]) {
         let mut hole = self.slot(hash, hashes);
-        let mut slot = self.after(hole);
+        let mut slot = self.next_slot(hole);
         self.0[hole] = 0;
         while self.0[slot] > 0 {
             let home = self.home(hashes[self.0[slot] as usize - 1]);
-            let behind = |from: usize| slot.wrapping_sub(from) & (self.0.len() - 1);
-            if behind(home) >= behind(hole) {
+            let distance = |from: usize| slot.wrapping_sub(from) & (self.0.len() - 1);
+            if distance(home) >= distance(hole) {
                 self.0.swap(hole, slot);
                 hole = slot;
             }
-            slot = self.after(slot);
+            slot = self.next_slot(slot);
         }
     }
 }
@@ -79,13 +79,13 @@ impl SpaceSaving {
     #[must_use]
     pub fn new(counters: usize) -> Self {
         Self {
-            most: counters.clamp(1, COUNTERS_MAX),
+            capacity: counters.clamp(1, COUNTERS_MAX),
             total: 0,
             counters: Vec::new(),
             hashes: Vec::new(),
             heap: Vec::new(),
-            at: Vec::new(),
-            found: Places::new(counters.clamp(1, COUNTERS_MAX)),
+            heap_positions: Vec::new(),
+            index: CounterIndex::new(counters.clamp(1, COUNTERS_MAX)),
         }
     }
 
@@ -94,62 +94,62 @@ impl SpaceSaving {
         self.total
     }
 
-    pub fn add(&mut self, hash: u64, key: &str, times: u64) {
-        self.total = self.total.saturating_add(times);
-        let slot = self.found.slot(hash, &self.hashes);
-        if let Some(place) = self.found.0[slot].checked_sub(1) {
-            let counter = &mut self.counters[place as usize];
-            counter.count = counter.count.saturating_add(times);
-            let entry = (counter.count, place);
-            self.sink(self.at[place as usize] as usize, entry);
+    pub fn add(&mut self, hash: u64, key: &str, weight: u64) {
+        self.total = self.total.saturating_add(weight);
+        let slot = self.index.slot(hash, &self.hashes);
+        if let Some(counter_id) = self.index.0[slot].checked_sub(1) {
+            let counter = &mut self.counters[counter_id as usize];
+            counter.count = counter.count.saturating_add(weight);
+            let entry = (counter.count, counter_id);
+            self.sift_down(self.heap_positions[counter_id as usize] as usize, entry);
             return;
         }
-        let place = if self.counters.len() < self.most {
-            let place = self.counters.len() as u32;
-            self.counters.push(Heavy { key: key.into(), count: times, over: 0 });
+        let counter_id = if self.counters.len() < self.capacity {
+            let counter_id = self.counters.len() as u32;
+            self.counters.push(HeavyHitter { key: key.into(), count: weight, max_error: 0 });
             self.hashes.push(hash);
-            self.at.push(self.heap.len() as u32);
-            self.heap.push((times, place));
-            self.rise(self.heap.len() - 1);
-            place
+            self.heap_positions.push(self.heap.len() as u32);
+            self.heap.push((weight, counter_id));
+            self.sift_up(self.heap.len() - 1);
+            counter_id
         } else {
-            let place = self.heap[0].1;
-            let counter = &mut self.counters[place as usize];
-            let over = counter.count;
+            let counter_id = self.heap[0].1;
+            let counter = &mut self.counters[counter_id as usize];
+            let max_error = counter.count;
             // Reuse the allocation: evictions dominate in long-tailed streams.
             counter.key.clear();
             counter.key.push_str(key);
-            (counter.count, counter.over) = (over.saturating_add(times), over);
-            self.found.remove(self.hashes[place as usize], &self.hashes);
-            self.hashes[place as usize] = hash;
-            self.sink(0, (over.saturating_add(times), place));
-            place
+            (counter.count, counter.max_error) = (max_error.saturating_add(weight), max_error);
+            self.index.remove(self.hashes[counter_id as usize], &self.hashes);
+            self.hashes[counter_id as usize] = hash;
+            self.sift_down(0, (max_error.saturating_add(weight), counter_id));
+            counter_id
         };
-        let slot = self.found.slot(hash, &self.hashes);
-        self.found.0[slot] = place + 1;
+        let slot = self.index.slot(hash, &self.hashes);
+        self.index.0[slot] = counter_id + 1;
     }
 
     /// The heaviest keys, heaviest first; equal ones by key.
     #[must_use]
-    pub fn top(&self, most: usize) -> Vec<&Heavy> {
-        let mut all: Vec<&Heavy> = self.counters.iter().collect();
+    pub fn top(&self, limit: usize) -> Vec<&HeavyHitter> {
+        let mut all: Vec<&HeavyHitter> = self.counters.iter().collect();
         all.sort_by(|a, b| (b.count, &a.key).cmp(&(a.count, &b.key)));
-        all.truncate(most);
+        all.truncate(limit);
         all
     }
 
-    fn rise(&mut self, mut at: usize) {
+    fn sift_up(&mut self, mut at: usize) {
         while at > 0 && self.heap[at].0 < self.heap[(at - 1) / 2].0 {
-            let above = (at - 1) / 2;
-            self.heap.swap(at, above);
-            self.at[self.heap[at].1 as usize] = at as u32;
-            self.at[self.heap[above].1 as usize] = above as u32;
-            at = above;
+            let parent = (at - 1) / 2;
+            self.heap.swap(at, parent);
+            self.heap_positions[self.heap[at].1 as usize] = at as u32;
+            self.heap_positions[self.heap[parent].1 as usize] = parent as u32;
+            at = parent;
         }
     }
 
-    fn sink(&mut self, mut at: usize, entry: (u64, u32)) {
-        let (heap, places) = (&mut self.heap[..], &mut self.at[..]);
+    fn sift_down(&mut self, mut at: usize, entry: (u64, u32)) {
+        let (heap, positions) = (&mut self.heap[..], &mut self.heap_positions[..]);
         loop {
             let mut least = 2 * at + 1;
             if least >= heap.len() {
@@ -162,11 +162,11 @@ impl SpaceSaving {
                 break;
             }
             heap[at] = heap[least];
-            places[heap[at].1 as usize] = at as u32;
+            positions[heap[at].1 as usize] = at as u32;
             at = least;
         }
         heap[at] = entry;
-        places[entry.1 as usize] = at as u32;
+        positions[entry.1 as usize] = at as u32;
     }
 }
 
@@ -194,8 +194,11 @@ mod tests {
         assert_eq!(sketch.counters.iter().map(|c| c.count).sum::<u64>(), 20_000);
         for heavy in sketch.top(50) {
             let real = truth[&heavy.key.parse::<u64>().unwrap()];
-            assert!(heavy.count - heavy.over <= real && real <= heavy.count, "{heavy:?} {real}");
-            assert!(heavy.over <= 20_000 / 50);
+            assert!(
+                heavy.count - heavy.max_error <= real && real <= heavy.count,
+                "{heavy:?} {real}"
+            );
+            assert!(heavy.max_error <= 20_000 / 50);
         }
         for (key, count) in truth.iter().filter(|(_, count)| **count > 20_000 / 50) {
             let text = format!("{key}");
@@ -209,12 +212,12 @@ mod tests {
         for key in ["a", "b", "b"] {
             sketch.add(position(key), key, 1);
         }
-        assert_eq!(sketch.top(9), [&Heavy { key: "b".into(), count: 3, over: 1 }]);
+        assert_eq!(sketch.top(9), [&HeavyHitter { key: "b".into(), count: 3, max_error: 1 }]);
         let mut sketch = SpaceSaving::new(8);
         for key in ["a", "b", "b", "c", "b"] {
             sketch.add(position(key), key, 2);
         }
-        let top: Vec<_> = sketch.top(2).iter().map(|h| (&*h.key, h.count, h.over)).collect();
+        let top: Vec<_> = sketch.top(2).iter().map(|h| (&*h.key, h.count, h.max_error)).collect();
         assert_eq!(top, [("b", 6, 0), ("a", 2, 0)]);
     }
 }

@@ -5,63 +5,63 @@ use alloc::vec;
 use alloc::vec::Vec;
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
-const MARKS: [u8; 3] = [b',', b';', b'\t'];
+const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
 
 /// Bytes that may precede a cell: the previous line ending and a byte order mark.
-const BEFORE: &[u8] = b"\r\n\xef\xbb\xbf";
+const SKIPPED_PREFIX: &[u8] = b"\r\n\xef\xbb\xbf";
 
-const ROOM: usize = 256;
+const INITIAL_CAPACITY: usize = 256;
 
 #[derive(Clone, Debug)]
-struct Cells {
+struct CellReader {
     reader: Reader,
     text: Vec<u8>,
     /// Length of the current cell in `text`.
     length: usize,
     /// `None` until the cell's first byte is seen.
     quoted: Option<bool>,
-    whole: bool,
+    complete: bool,
 }
 
-impl Cells {
+impl CellReader {
     /// Picks the most frequent delimiter in the first row of `first`.
     fn new(first: &[u8]) -> Self {
-        let (mut counts, mut quoted) = ([0_u32; MARKS.len()], false);
+        let (mut counts, mut quoted) = ([0_u32; DELIMITERS.len()], false);
         for byte in first {
             quoted ^= *byte == b'"';
             if *byte == b'\n' && !quoted {
                 break;
             }
-            if let Some(at) = MARKS.iter().position(|mark| mark == byte && !quoted) {
+            if let Some(at) = DELIMITERS.iter().position(|delimiter| delimiter == byte && !quoted) {
                 counts[at] += 1;
             }
         }
-        let most = (0..MARKS.len()).max_by_key(|at| counts[*at]).unwrap_or(0);
-        let reader = ReaderBuilder::new().delimiter(MARKS[most]).build();
-        Self { reader, text: vec![0; ROOM], length: 0, quoted: None, whole: false }
+        let best = (0..DELIMITERS.len()).max_by_key(|at| counts[*at]).unwrap_or(0);
+        let reader = ReaderBuilder::new().delimiter(DELIMITERS[best]).build();
+        Self { reader, text: vec![0; INITIAL_CAPACITY], length: 0, quoted: None, complete: false }
     }
 
     /// Reads a cell and returns whether it ends the row; `None` if the chunk is exhausted.
-    fn next(&mut self, piece: &mut &[u8], is_last: bool) -> Option<bool> {
-        if self.whole {
-            (self.length, self.quoted, self.whole) = (0, None, false);
+    fn next(&mut self, chunk: &mut &[u8], is_last: bool) -> Option<bool> {
+        if self.complete {
+            (self.length, self.quoted, self.complete) = (0, None, false);
         }
         // `csv_core` treats empty input as end of file.
-        while is_last || !piece.is_empty() {
+        while is_last || !chunk.is_empty() {
             if self.quoted.is_none() {
-                let first = piece.iter().find(|byte| !BEFORE.contains(byte));
+                let first = chunk.iter().find(|byte| !SKIPPED_PREFIX.contains(byte));
                 self.quoted = first.map(|byte| *byte == b'"');
             }
-            let room = &mut self.text[self.length..];
-            let (found, read, written) = self.reader.read_field(piece, room);
-            *piece = &piece[read..];
+            let buffer = &mut self.text[self.length..];
+            let (found, read, written) = self.reader.read_field(chunk, buffer);
+            *chunk = &chunk[read..];
             self.length += written;
             match found {
                 ReadFieldResult::InputEmpty => {}
                 ReadFieldResult::End => break,
                 ReadFieldResult::OutputFull => self.text.resize(self.text.len() * 2, 0),
                 ReadFieldResult::Field { record_end } => {
-                    self.whole = true;
+                    self.complete = true;
                     return Some(record_end);
                 }
             }
@@ -88,27 +88,27 @@ impl Cells {
 }
 
 #[derive(Clone, Debug)]
-pub struct Rows {
-    cells: Cells,
+pub struct RowReader {
+    cells: CellReader,
     row: Vec<Vec<u8>>,
-    whole: bool,
+    complete: bool,
 }
 
-impl Rows {
+impl RowReader {
     /// `first` is a prefix of the input, used to detect the delimiter.
     #[must_use]
     pub fn new(first: &[u8]) -> Self {
-        Self { cells: Cells::new(first), row: Vec::new(), whole: false }
+        Self { cells: CellReader::new(first), row: Vec::new(), complete: false }
     }
 
     /// The next row, or `None` if the chunk is exhausted. The last chunk may be empty.
-    pub fn next(&mut self, piece: &mut &[u8], is_last: bool) -> Option<&[Vec<u8>]> {
-        if self.whole {
+    pub fn next(&mut self, chunk: &mut &[u8], is_last: bool) -> Option<&[Vec<u8>]> {
+        if self.complete {
             self.row.clear();
-            self.whole = false;
+            self.complete = false;
         }
-        while !self.whole {
-            self.whole = self.cells.next(piece, is_last)?;
+        while !self.complete {
+            self.complete = self.cells.next(chunk, is_last)?;
             self.row.push(self.cells.cell().to_vec());
         }
         Some(&self.row)
@@ -116,54 +116,61 @@ impl Rows {
 
     /// Length of the incomplete cell; grows without bound after an unclosed quote.
     #[must_use]
-    pub fn underway(&self) -> usize {
-        if self.cells.whole { 0 } else { self.cells.length }
+    pub fn pending_bytes(&self) -> usize {
+        if self.cells.complete { 0 } else { self.cells.length }
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Column {
-    cells: Cells,
+pub struct ColumnReader {
+    cells: CellReader,
     /// Zero-based column index.
-    wanted: usize,
+    target: usize,
     /// Header to look for; cleared after the first row.
     name: Option<String>,
     /// The number of the next cell in its row.
     at: usize,
     /// How many rows have ended.
     rows: usize,
-    tall: Option<usize>,
+    first_multiline_row: Option<usize>,
 }
 
-impl Column {
+impl ColumnReader {
     /// Selects a column by one-based number or by name; the latter skips the header row. `first` is
     /// a prefix of the input.
     #[must_use]
     pub fn new(first: &[u8], column: &str) -> Self {
         let number = column.parse::<usize>().ok();
-        let wanted = number.map_or(usize::MAX, |number| number.saturating_sub(1));
+        let target = number.map_or(usize::MAX, |number| number.saturating_sub(1));
         let name = number.is_none().then(|| String::from(column));
-        Self { cells: Cells::new(first), wanted, name, at: 0, rows: 0, tall: None }
+        Self {
+            cells: CellReader::new(first),
+            target,
+            name,
+            at: 0,
+            rows: 0,
+            first_multiline_row: None,
+        }
     }
 
     /// The next non-empty cell, or `None` if the chunk is exhausted. The last chunk may be empty.
-    pub fn next(&mut self, piece: &mut &[u8], is_last: bool) -> Option<&[u8]> {
+    pub fn next(&mut self, chunk: &mut &[u8], is_last: bool) -> Option<&[u8]> {
         loop {
-            let ends_row = self.cells.next(piece, is_last)?;
+            let ends_row = self.cells.next(chunk, is_last)?;
             let at = self.at;
-            if self.tall.is_none() && self.cells.cell().contains(&b'\n') {
-                self.tall = Some(self.rows + 1);
+            if self.first_multiline_row.is_none() && self.cells.cell().contains(&b'\n') {
+                self.first_multiline_row = Some(self.rows + 1);
             }
             self.rows += usize::from(ends_row);
             self.at = if ends_row { 0 } else { at + 1 };
             if let Some(name) = &self.name {
-                if self.wanted == usize::MAX && self.cells.cell() == name.as_bytes() {
-                    self.wanted = at;
+                if self.target == usize::MAX && self.cells.cell() == name.as_bytes() {
+                    self.target = at;
                 }
                 if ends_row {
                     self.name = None;
                 }
-            } else if at == self.wanted && !self.cells.cell().is_empty() {
+            } else if at == self.target && !self.cells.cell().is_empty() {
                 break;
             }
         }
@@ -177,27 +184,27 @@ impl Column {
 
     /// One-based number of the first row with a multi-line cell, which suggests a stray quote.
     #[must_use]
-    pub fn tall(&self) -> Option<usize> {
-        self.tall
+    pub fn first_multiline_row(&self) -> Option<usize> {
+        self.first_multiline_row
     }
 
     /// Length of the incomplete cell; grows without bound after an unclosed quote.
     #[must_use]
-    pub fn underway(&self) -> usize {
-        if self.cells.whole { 0 } else { self.cells.length }
+    pub fn pending_bytes(&self) -> usize {
+        if self.cells.complete { 0 } else { self.cells.length }
     }
 }
 
 /// The cells of one column of a whole table that are not empty.
 pub fn column_of<'b>(table: &'b [u8], column: &str) -> impl Iterator<Item = Vec<u8>> + use<'b> {
-    let (mut column, mut rest) = (Column::new(table, column), table);
+    let (mut column, mut rest) = (ColumnReader::new(table, column), table);
     core::iter::from_fn(move || column.next(&mut rest, true).map(<[u8]>::to_vec))
 }
 
 /// The first row, given a prefix of the input.
 #[must_use]
-pub fn headings(first: &[u8]) -> Vec<String> {
-    let row = Cells::new(first).first_row(first);
+pub fn headers(first: &[u8]) -> Vec<String> {
+    let row = CellReader::new(first).first_row(first);
     row.iter().map(|cell| String::from_utf8_lossy(cell).into_owned()).collect()
 }
 
@@ -231,13 +238,14 @@ mod tests {
     }
 
     #[test]
-    fn rows_that_a_quotation_mark_swallows_are_noticed_in_any_column() {
-        for (table, tall) in
+    fn detects_unclosed_quote_in_any_column() {
+        for (table, first_multiline_row) in
             [("a,b\nc,d\n", None), ("a,b\n\"c,d\ne,f\n", Some(2)), ("a,\"b\nc,d\n", Some(1))]
         {
-            let (mut column, mut rest) = (Column::new(table.as_bytes(), "1"), table.as_bytes());
+            let (mut column, mut rest) =
+                (ColumnReader::new(table.as_bytes(), "1"), table.as_bytes());
             while column.next(&mut rest, true).is_some() {}
-            assert_eq!(column.tall(), tall, "{table}");
+            assert_eq!(column.first_multiline_row(), first_multiline_row, "{table}");
         }
     }
 
@@ -258,13 +266,14 @@ mod tests {
     }
 
     #[test]
-    fn a_table_may_be_cut_anywhere_into_pieces() {
+    fn column_ignores_chunk_boundaries() {
         // The byte order mark comes whole.
         for at in 3..=TABLE.len() {
             let (first, second) = TABLE.as_bytes().split_at(at);
-            let (mut column, mut found) = (Column::new(TABLE.as_bytes(), "user id"), Vec::new());
-            for (mut piece, is_last) in [(first, false), (second, true)] {
-                while let Some(cell) = column.next(&mut piece, is_last) {
+            let (mut column, mut found) =
+                (ColumnReader::new(TABLE.as_bytes(), "user id"), Vec::new());
+            for (mut chunk, is_last) in [(first, false), (second, true)] {
+                while let Some(cell) = column.next(&mut chunk, is_last) {
                     found.push(cell.to_vec());
                 }
             }
@@ -273,12 +282,12 @@ mod tests {
     }
 
     #[test]
-    fn rows_come_whole_however_the_table_is_cut() {
+    fn rows_ignore_chunk_boundaries() {
         for at in 3..=TABLE.len() {
             let (first, second) = TABLE.as_bytes().split_at(at);
-            let (mut rows, mut found) = (Rows::new(TABLE.as_bytes()), Vec::new());
-            for (mut piece, is_last) in [(first, false), (second, true)] {
-                while let Some(row) = rows.next(&mut piece, is_last) {
+            let (mut rows, mut found) = (RowReader::new(TABLE.as_bytes()), Vec::new());
+            for (mut chunk, is_last) in [(first, false), (second, true)] {
+                while let Some(row) = rows.next(&mut chunk, is_last) {
                     found.push((row.len(), row.last().cloned().unwrap_or_default()));
                 }
             }
@@ -289,13 +298,13 @@ mod tests {
 
     #[test]
     fn headings_are_the_first_row() {
-        assert_eq!(headings(TABLE.as_bytes()), ["id", "user id", "city"]);
-        assert_eq!(headings(b"\"user, id\",city\n"), ["user, id", "city"]);
-        assert_eq!(headings(b"ann\nbob"), ["ann"]);
+        assert_eq!(headers(TABLE.as_bytes()), ["id", "user id", "city"]);
+        assert_eq!(headers(b"\"user, id\",city\n"), ["user, id", "city"]);
+        assert_eq!(headers(b"ann\nbob"), ["ann"]);
     }
 
     #[test]
-    fn what_is_written_is_read_again() {
+    fn round_trips() {
         let row = ["a;b;c;d;e;f\t", "say \"a\"", "", "two\r\nlines", " c"];
         let mut table = Vec::new();
         push_row(&mut table, row);

@@ -1,19 +1,19 @@
 //! Lexer, token reader and diagnostics for the scenario language. The runtime and the labs build
 //! their grammars on `Reader`.
 
-mod chapter;
+pub mod bidi;
 pub mod csv;
-pub mod direction;
+pub mod keyword;
 pub mod quantity;
 pub mod reader;
+mod reference;
 pub mod token;
-pub mod word;
 
-pub use chapter::{BookEntry, Chapter};
+pub use keyword::{KeywordDoc, nearest};
 pub use quantity::{Quantity, Unit, quantity};
-pub use reader::{Read, Reader, Refused, range};
-pub use token::{Line, Token, TokenKind, lines, quoted, spelled};
-pub use word::{Entry, nearest};
+pub use reader::{ErrorReported, ParseResult, Reader, range};
+pub use reference::{ReferenceEntry, ReferenceSection};
+pub use token::{Line, Token, TokenKind, lines, quote_if_needed, quoted};
 
 use alloc::string::String;
 
@@ -29,5 +29,5 @@ pub struct Diagnostic {
     pub message: String,
     /// Replacement text for the range.
     pub suggestion: Option<String>,
-    pub mild: bool,
+    pub is_warning: bool,
 }

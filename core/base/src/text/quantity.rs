@@ -47,11 +47,11 @@ pub fn is_unit(word: &str) -> bool {
 
 /// A hint listing the valid units, if `word` is a number with an unknown suffix.
 #[must_use]
-pub fn units_for(word: &str) -> Option<&'static str> {
+pub fn unknown_unit_hint(word: &str) -> Option<&'static str> {
     let number = word.trim_start_matches(['+', '-']);
     let unit = number.trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_'));
-    let foreign = unit.len() < number.len() && !UNITS.iter().any(|(name, _, _)| *name == unit);
-    (foreign && unit.starts_with(char::is_alphabetic)).then_some(
+    let unknown = unit.len() < number.len() && !UNITS.iter().any(|(name, _, _)| *name == unit);
+    (unknown && unit.starts_with(char::is_alphabetic)).then_some(
         " Units of time are us, ms, s and min; of bytes B, kB, MB and GB; of what comes in a second /s, B/s, \
          kB/s, MB/s and GB/s; of shares % and ppm; k is a thousand.",
     )
@@ -67,8 +67,8 @@ pub fn quantity(word: &str) -> Option<Quantity> {
     let digits = word.find(|c: char| !c.is_ascii_digit() && c != '.' && c != '_');
     let (number, unit) = word.split_at(digits.unwrap_or(word.len()));
     let (_, scale, unit) = UNITS.iter().find(|(name, _, _)| *name == unit)?;
-    let (whole, part) = number.split_once('.').unwrap_or((number, ""));
-    if !number.starts_with(|c: char| c.is_ascii_digit()) || part.contains(['.', '_']) {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    if !number.starts_with(|c: char| c.is_ascii_digit()) || fraction.contains(['.', '_']) {
         return None;
     }
     let mut value: i64 = 0;
@@ -77,7 +77,7 @@ pub fn quantity(word: &str) -> Option<Quantity> {
     }
     value = value.checked_mul(*scale)?;
     let mut digit_scale = *scale;
-    for digit in part.bytes() {
+    for digit in fraction.bytes() {
         digit_scale /= 10;
         value = value.checked_add(digit_scale.checked_mul(i64::from(digit - b'0'))?)?;
     }
@@ -110,13 +110,13 @@ mod tests {
     }
 
     #[test]
-    fn a_unit_that_is_none_is_told_which_there_are() {
+    fn unknown_unit_gets_hint() {
         for word in ["1h", "-1.5sec", "3m", "10kb/s"] {
-            let units = units_for(word).unwrap_or_default();
+            let units = unknown_unit_hint(word).unwrap_or_default();
             assert!(units.contains("us, ms, s and min"), "{word}: {units}");
         }
         for word in ["", "h", "1", "1s", "1..2s", "99999999999999999999", "--", "5%%"] {
-            assert_eq!(units_for(word), None, "{word}");
+            assert_eq!(unknown_unit_hint(word), None, "{word}");
         }
     }
 }

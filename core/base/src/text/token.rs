@@ -10,7 +10,7 @@ pub enum TokenKind {
     /// A quoted string.
     Text,
     /// `,` `:` `|` `->` or a comparison.
-    Mark,
+    Punct,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,13 +30,13 @@ impl<'t> Token<'t> {
     }
 
     #[must_use]
-    pub fn said(&self) -> &'t str {
+    pub fn unquoted(&self) -> &'t str {
         match self.kind {
             TokenKind::Text => {
                 let inner = self.raw.strip_prefix('"').unwrap_or(self.raw);
                 inner.strip_suffix('"').unwrap_or(inner)
             }
-            TokenKind::Word | TokenKind::Mark => self.raw,
+            TokenKind::Word | TokenKind::Punct => self.raw,
         }
     }
 }
@@ -59,41 +59,42 @@ pub struct Line<'t> {
 }
 
 /// Tokens that need no surrounding whitespace.
-const MARKS: [&str; 9] = ["->", "<=", ">=", "!=", ",", "|", "=", "<", ">"];
+const PUNCTUATION: [&str; 9] = ["->", "<=", ">=", "!=", ",", "|", "=", "<", ">"];
 
-fn mark(text: &str) -> Option<&'static str> {
+fn leading_punct(text: &str) -> Option<&'static str> {
     // Fast rejection on the first byte.
     let begins = |first: &u8| matches!(first, b'-' | b'<'..=b'>' | b'!' | b',' | b'|');
     text.as_bytes().first().filter(|first| begins(first))?;
-    MARKS.into_iter().find(|mark| text.starts_with(mark))
+    PUNCTUATION.into_iter().find(|punct| text.starts_with(punct))
 }
 
 /// Keywords that take the rest of the line verbatim, including `#`.
-pub const RAW_WORDS: [&str; 2] = ["title", "summary"];
+pub const RAW_KEYWORDS: [&str; 2] = ["title", "summary"];
 
 /// Tokenizes a scenario into logical lines.
 #[must_use]
 pub fn lines(text: &str) -> Vec<Line<'_>> {
     let mut lines: Vec<Line<'_>> = Vec::new();
     let mut start = 0;
-    for (number, whole) in text.split('\n').enumerate() {
+    for (number, source_line) in text.split('\n').enumerate() {
         let at = start as u32;
-        start += whole.len() + 1;
-        let goes_on = whole.starts_with([' ', '\t']) && !whole.trim().is_empty();
-        let mut scanned = scan(whole, at);
+        start += source_line.len() + 1;
+        let is_continuation =
+            source_line.starts_with([' ', '\t']) && !source_line.trim().is_empty();
+        let mut scanned = scan(source_line, at);
         scanned.number = number as u32 + 1;
         match lines.last_mut() {
-            Some(above) if goes_on && !above.tokens.is_empty() => {
-                if RAW_WORDS.contains(&above.tokens[0].raw) {
-                    if !above.rest.is_empty() {
-                        above.rest.push(' ');
+            Some(previous) if is_continuation && !previous.tokens.is_empty() => {
+                if RAW_KEYWORDS.contains(&previous.tokens[0].raw) {
+                    if !previous.rest.is_empty() {
+                        previous.rest.push(' ');
                     }
-                    above.rest.push_str(whole.trim());
-                    above.rest_end = at + whole.trim_end().len() as u32;
+                    previous.rest.push_str(source_line.trim());
+                    previous.rest_end = at + source_line.trim_end().len() as u32;
                     continue;
                 }
-                above.tokens.append(&mut scanned.tokens);
-                match (&mut above.comment, scanned.comment) {
+                previous.tokens.append(&mut scanned.tokens);
+                match (&mut previous.comment, scanned.comment) {
                     (Some(one), Some(two)) => {
                         one.push(' ');
                         one.push_str(&two);
@@ -108,77 +109,77 @@ pub fn lines(text: &str) -> Vec<Line<'_>> {
     lines
 }
 
-fn scan(whole: &str, at: u32) -> Line<'_> {
+fn scan(source_line: &str, at: u32) -> Line<'_> {
     let mut line = Line { start: at, ..Line::default() };
-    let mut place = 0;
-    while let Some(next) = whole[place..].chars().next() {
+    let mut offset = 0;
+    while let Some(next) = source_line[offset..].chars().next() {
         // Skip a leading byte order mark.
-        if next.is_whitespace() || next == '\u{feff}' && at == 0 && place == 0 {
-            place += next.len_utf8();
+        if next.is_whitespace() || next == '\u{feff}' && at == 0 && offset == 0 {
+            offset += next.len_utf8();
             continue;
         }
-        let left = &whole[place..];
+        let remaining = &source_line[offset..];
         if next == '#' {
-            line.comment = Some(String::from(left[1..].trim()));
+            line.comment = Some(String::from(remaining[1..].trim()));
             break;
         }
-        let start = at + place as u32;
+        let start = at + offset as u32;
         let (kind, raw) = if next == '"' {
-            let len = left[1..].find('"').map_or(left.len(), |end| end + 2);
-            (TokenKind::Text, left[..len].trim_end())
-        } else if let Some(mark) = mark(left) {
-            (TokenKind::Mark, &left[..mark.len()])
+            let len = remaining[1..].find('"').map_or(remaining.len(), |end| end + 2);
+            (TokenKind::Text, remaining[..len].trim_end())
+        } else if let Some(punct) = leading_punct(remaining) {
+            (TokenKind::Punct, &remaining[..punct.len()])
         } else if next == ':' {
-            (TokenKind::Mark, &left[..1])
+            (TokenKind::Punct, &remaining[..1])
         } else {
-            (TokenKind::Word, &left[..word_len(left)])
+            (TokenKind::Word, &remaining[..word_len(remaining)])
         };
-        if line.tokens.is_empty() && RAW_WORDS.contains(&raw) && kind == TokenKind::Word {
-            line.rest = String::from(left[raw.len()..].trim());
-            line.rest_end = at + whole.trim_end().len() as u32;
+        if line.tokens.is_empty() && RAW_KEYWORDS.contains(&raw) && kind == TokenKind::Word {
+            line.rest = String::from(remaining[raw.len()..].trim());
+            line.rest_end = at + source_line.trim_end().len() as u32;
             line.tokens.push(Token { kind, raw, start });
             return line;
         }
         line.tokens.push(Token { kind, raw, start });
-        place += raw.len().max(1);
+        offset += raw.len().max(1);
     }
     line
 }
 
 /// Quotes a string; `None` if it contains a quote or newline, as the language has no escapes.
 #[must_use]
-pub fn quoted(words: &str) -> Option<String> {
-    (!words.contains(['"', '\n'])).then(|| alloc::format!("\"{words}\""))
+pub fn quoted(value: &str) -> Option<String> {
+    (!value.contains(['"', '\n'])).then(|| alloc::format!("\"{value}\""))
 }
 
 #[must_use]
-pub fn spelled(words: &str) -> Option<String> {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "._:/-".contains(letter);
-    let is_word = words.chars().all(is_plain)
-        && matches!(&lines(words)[..], [line] if matches!(line.tokens[..], [it] if it.kind == TokenKind::Word && it.raw == words));
-    if is_word { Some(String::from(words)) } else { quoted(words) }
+pub fn quote_if_needed(value: &str) -> Option<String> {
+    let is_plain = |ch: char| ch.is_alphanumeric() || "._:/-".contains(ch);
+    let is_word = value.chars().all(is_plain)
+        && matches!(&lines(value)[..], [line] if matches!(line.tokens[..], [it] if it.kind == TokenKind::Word && it.raw == value));
+    if is_word { Some(String::from(value)) } else { quoted(value) }
 }
 
 /// Whether a colon followed by `rest` is a separate token.
 fn ends_word(rest: &str) -> bool {
     rest.chars().next().is_none_or(|next| next.is_whitespace() || next == '"')
-        || mark(rest).is_some()
+        || leading_punct(rest).is_some()
 }
 
 /// Length of the leading word, up to whitespace, a quote, punctuation or a trailing colon.
 fn word_len(text: &str) -> usize {
     let mut len = 0;
-    for (at, letter) in text.char_indices() {
+    for (at, ch) in text.char_indices() {
         let rest = &text[at..];
         let ends = at > 0
-            && (letter.is_whitespace()
-                || letter == '"'
-                || mark(rest).is_some()
-                || letter == ':' && ends_word(&rest[1..]));
+            && (ch.is_whitespace()
+                || ch == '"'
+                || leading_punct(rest).is_some()
+                || ch == ':' && ends_word(&rest[1..]));
         if ends {
             return at;
         }
-        len = at + letter.len_utf8();
+        len = at + ch.len_utf8();
     }
     len
 }
@@ -188,32 +189,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_spelled_is_read_as_one_token_that_says_the_same() {
-        for words in ["x", "user:1", "a:", "a->b", "1..2", "a b", "#", "", "a,b", "שלום"] {
-            let text = alloc::format!("put {} x", spelled(words).expect("it can be said"));
+    fn quoting_round_trips() {
+        for value in ["x", "user:1", "a:", "a->b", "1..2", "a b", "#", "", "a,b", "שלום"] {
+            let text = alloc::format!("put {} x", quote_if_needed(value).expect("it can be said"));
             let lines = lines(&text);
             let [_, token, _] = lines[0].tokens[..] else { panic!("{text}") };
-            assert_eq!(token.said(), words);
+            assert_eq!(token.unquoted(), value);
         }
-        assert_eq!(spelled("").as_deref(), Some("\"\""));
-        assert_eq!((spelled("user:1").as_deref(), spelled("a\"b")), (Some("user:1"), None));
+        assert_eq!(quote_if_needed("").as_deref(), Some("\"\""));
+        assert_eq!(
+            (quote_if_needed("user:1").as_deref(), quote_if_needed("a\"b")),
+            (Some("user:1"), None)
+        );
     }
 
     #[test]
-    fn words_marks_and_texts_come_apart() {
+    fn tokenizes_words_punctuation_and_strings() {
         let lines = lines("at 1s c1: cut n1->n2|n3,x \"a b\" # why\n  more\n\n# only");
         let raw: Vec<&str> = lines[0].tokens.iter().map(|token| token.raw).collect();
-        let wanted = [
+        let expected = [
             "at", "1s", "c1", ":", "cut", "n1", "->", "n2", "|", "n3", ",", "x", "\"a b\"", "more",
         ];
-        assert_eq!(raw, wanted);
+        assert_eq!(raw, expected);
         assert_eq!(lines[0].comment.as_deref(), Some("why"));
         assert_eq!(lines[2].comment.as_deref(), Some("only"));
         assert_eq!((lines[2].number, lines.len()), (4, 3));
     }
 
     #[test]
-    fn a_text_may_begin_with_a_mark_of_its_bytes() {
+    fn skips_leading_bom() {
         for text in ["\u{feff}title  One\nseed 7", "\u{feff}# none\n\u{feff}seed 7"] {
             let lines = lines(text);
             let seed = lines.last().map(|line| line.tokens[0]);

@@ -15,101 +15,131 @@
 //! Adya's G-monotonic also counts overwritten versions as observed. We count only reads, because a
 //! history does not record when a buffered write was installed.
 
-use super::graph::{Kind, Kinds};
+use super::graph::{EdgeKind, EdgeKinds};
 
-pub(super) struct Class {
+pub(super) struct CycleClass {
     /// Anomaly names: with data edges only, with session order, with real-time order.
     pub(super) names: [&'static str; 3],
     /// Kind of the required first edge.
-    pub(super) first: Kind,
+    pub(super) first: EdgeKind,
     /// Kinds allowed for the remaining edges.
-    pub(super) others: Kinds,
-    pub(super) form: Form,
+    pub(super) others: EdgeKinds,
+    pub(super) shape: CycleShape,
 }
 
 /// Arrangement of a cycle's anti-dependencies (`rw`), including predicate ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum CycleShape {
     /// At most one `rw`.
     Any,
     /// Several `rw`, no two adjacent.
-    Apart,
+    NonAdjacent,
     /// Two adjacent `rw`.
-    Joined,
+    Adjacent,
     /// A predicate `rw` directly follows the first `rw`.
-    Sought,
+    AdjacentPredicate,
     /// One `rw`, and all edges are on its key.
-    OneKey,
+    SingleKey,
     /// One `rw`, and the cycle closes at an earlier read of the same transaction.
     EarlierRead,
     /// One `rw`, and the cycle closes at the same statement.
     SameRead,
 }
 
-impl Form {
-    pub(super) fn is_special(self) -> bool {
-        matches!(self, Self::OneKey | Self::EarlierRead | Self::SameRead)
+impl CycleShape {
+    pub(super) fn refines_g_single(self) -> bool {
+        matches!(self, Self::SingleKey | Self::EarlierRead | Self::SameRead)
     }
 }
 
-const PLAIN: Kinds = Kinds::WW.and(Kinds::WR);
+const WW_WR: EdgeKinds = EdgeKinds::WW.union(EdgeKinds::WR);
 /// All edges except session and real-time order.
-pub(super) const ANTI: Kinds = PLAIN.and(Kinds::RW).and(Kinds::SEARCH);
+pub(super) const DATA_EDGES: EdgeKinds = WW_WR.union(EdgeKinds::RW).union(EdgeKinds::PREDICATE_RW);
 
-pub(super) const CLASSES: [Class; 14] = [
-    Class {
+pub(super) const CLASSES: [CycleClass; 14] = [
+    CycleClass {
         names: ["G0", "G0-process", "G0-realtime"],
-        first: Kind::Ww,
-        others: Kinds::WW,
-        form: Form::Any,
+        first: EdgeKind::Ww,
+        others: EdgeKinds::WW,
+        shape: CycleShape::Any,
     },
-    Class {
+    CycleClass {
         names: ["G1c", "G1c-process", "G1c-realtime"],
-        first: Kind::Wr,
-        others: PLAIN,
-        form: Form::Any,
+        first: EdgeKind::Wr,
+        others: WW_WR,
+        shape: CycleShape::Any,
     },
-    Class {
+    CycleClass {
         names: ["G-single-item", "G-single-item-process", "G-single-item-realtime"],
-        first: Kind::Rw,
-        others: PLAIN,
-        form: Form::Any,
+        first: EdgeKind::Rw,
+        others: WW_WR,
+        shape: CycleShape::Any,
     },
-    Class {
+    CycleClass {
         names: ["G-nonadjacent-item", "G-nonadjacent-item-process", "G-nonadjacent-item-realtime"],
-        first: Kind::Rw,
-        others: PLAIN.and(Kinds::RW),
-        form: Form::Apart,
+        first: EdgeKind::Rw,
+        others: WW_WR.union(EdgeKinds::RW),
+        shape: CycleShape::NonAdjacent,
     },
-    Class {
+    CycleClass {
         names: ["G2-item", "G2-item-process", "G2-item-realtime"],
-        first: Kind::Rw,
-        others: PLAIN.and(Kinds::RW),
-        form: Form::Joined,
+        first: EdgeKind::Rw,
+        others: WW_WR.union(EdgeKinds::RW),
+        shape: CycleShape::Adjacent,
     },
-    Class { names: ["G-single", "", ""], first: Kind::Search, others: PLAIN, form: Form::Any },
-    Class {
+    CycleClass {
+        names: ["G-single", "", ""],
+        first: EdgeKind::PredicateRw,
+        others: WW_WR,
+        shape: CycleShape::Any,
+    },
+    CycleClass {
         names: ["G-nonadjacent", "", ""],
-        first: Kind::Search,
-        others: ANTI,
-        form: Form::Apart,
+        first: EdgeKind::PredicateRw,
+        others: DATA_EDGES,
+        shape: CycleShape::NonAdjacent,
     },
-    Class { names: ["G2", "", ""], first: Kind::Search, others: ANTI, form: Form::Joined },
+    CycleClass {
+        names: ["G2", "", ""],
+        first: EdgeKind::PredicateRw,
+        others: DATA_EDGES,
+        shape: CycleShape::Adjacent,
+    },
     // The predicate edge may be the second of the adjacent pair.
-    Class { names: ["G2", "", ""], first: Kind::Rw, others: ANTI, form: Form::Sought },
-    Class { names: ["G-cursor", "", ""], first: Kind::Rw, others: Kinds::WW, form: Form::OneKey },
-    Class {
-        names: ["G-monotonic", "", ""],
-        first: Kind::Rw,
-        others: PLAIN,
-        form: Form::EarlierRead,
+    CycleClass {
+        names: ["G2", "", ""],
+        first: EdgeKind::Rw,
+        others: DATA_EDGES,
+        shape: CycleShape::AdjacentPredicate,
     },
-    Class {
-        names: ["G-monotonic", "", ""],
-        first: Kind::Search,
-        others: PLAIN,
-        form: Form::EarlierRead,
+    CycleClass {
+        names: ["G-cursor", "", ""],
+        first: EdgeKind::Rw,
+        others: EdgeKinds::WW,
+        shape: CycleShape::SingleKey,
     },
-    Class { names: ["G-MSR", "", ""], first: Kind::Rw, others: PLAIN, form: Form::SameRead },
-    Class { names: ["G-MSR", "", ""], first: Kind::Search, others: PLAIN, form: Form::SameRead },
+    CycleClass {
+        names: ["G-monotonic", "", ""],
+        first: EdgeKind::Rw,
+        others: WW_WR,
+        shape: CycleShape::EarlierRead,
+    },
+    CycleClass {
+        names: ["G-monotonic", "", ""],
+        first: EdgeKind::PredicateRw,
+        others: WW_WR,
+        shape: CycleShape::EarlierRead,
+    },
+    CycleClass {
+        names: ["G-MSR", "", ""],
+        first: EdgeKind::Rw,
+        others: WW_WR,
+        shape: CycleShape::SameRead,
+    },
+    CycleClass {
+        names: ["G-MSR", "", ""],
+        first: EdgeKind::PredicateRw,
+        others: WW_WR,
+        shape: CycleShape::SameRead,
+    },
 ];

@@ -2,69 +2,77 @@
 //! first. Reports one short cycle per anomaly class.
 
 use super::Anomaly;
-use super::class::{ANTI, CLASSES, Form};
-use super::graph::{Edge, Graph, Kind, Kinds};
-use super::history::Transactions;
-use super::level::{Level, missed};
-use super::tell::told;
+use super::class::{CLASSES, CycleShape, DATA_EDGES};
+use super::display::describe_cycle;
+use super::graph::{DependencyGraph, Edge, EdgeKind, EdgeKinds};
+use super::history::TxnHistory;
+use super::level::{Level, violated_levels};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 /// Path state bits. `AFTER_RW`: the last edge was `rw` (for adjacent shapes, the next must be too).
 /// `SECOND_RW`: the path has a second `rw`.
-const BY_RW: u8 = 1;
-const SECOND: u8 = 2;
+const AFTER_RW: u8 = 1;
+const SECOND_RW: u8 = 2;
 
 /// Edges traversed before the search gives up.
-const WORK_MAX: u64 = 200_000_000;
+const MAX_WORK: u64 = 200_000_000;
 
 /// Weakest level that forbids a cycle, indexed by order (session, real time) and by whether two
 /// `rw` are adjacent.
-const ORDERED: [[Level; 2]; 2] = [
+const ORDERED_LEVELS: [[Level; 2]; 2] = [
     ["strong-session-snapshot-isolation", "strong-session-serializable"],
     ["strong-snapshot-isolation", "strict-serializable"],
 ];
 
 /// Appends at most one anomaly per class to `found`. Returns true if the work limit was hit.
-pub(super) fn find(history: &Transactions, graph: &Graph, found: &mut Vec<Anomaly>) -> bool {
-    let all = ANTI.and(Kinds::PROCESS).and(Kinds::REALTIME);
+pub(super) fn find(
+    history: &TxnHistory,
+    graph: &DependencyGraph,
+    found: &mut Vec<Anomaly>,
+) -> bool {
+    let all = DATA_EDGES.union(EdgeKinds::PROCESS).union(EdgeKinds::REALTIME);
     let mut work = 0;
-    if !graph.has_knot(all) {
+    if !graph.has_cycle(all) {
         return false;
     }
-    let searches = graph.edges.iter().any(|edge| edge.kind == Kind::Search);
+    let has_predicate_edges = graph.edges.iter().any(|edge| edge.kind == EdgeKind::PredicateRw);
     // Real-time order subsumes session order.
-    let orders = [Kinds::NONE, Kinds::PROCESS, Kinds::REALTIME];
+    let orders = [EdgeKinds::NONE, EdgeKinds::PROCESS, EdgeKinds::REALTIME];
     for (order, extra) in orders.into_iter().enumerate() {
         for class in &CLASSES {
-            let sought = class.first == Kind::Search || class.form == Form::Sought;
-            let known = found.iter().any(|anomaly| anomaly.name == class.names[order]);
-            if class.names[order].is_empty() || known || sought && !searches {
+            let needs_predicate = class.first == EdgeKind::PredicateRw
+                || class.shape == CycleShape::AdjacentPredicate;
+            let already_reported = found.iter().any(|anomaly| anomaly.name == class.names[order]);
+            if class.names[order].is_empty()
+                || already_reported
+                || needs_predicate && !has_predicate_edges
+            {
                 continue;
             }
             let is_single = |it: &Anomaly| matches!(it.name, "G-single" | "G-single-item");
-            if class.form.is_special() && !found.iter().any(is_single) {
+            if class.shape.refines_g_single() && !found.iter().any(is_single) {
                 continue;
             }
             // Skip the class if the level that forbids it is already violated.
-            let levels = order.checked_sub(1).map(|order| ORDERED[order]);
-            let joined = usize::from(class.form == Form::Joined);
-            if levels.is_some_and(|levels| is_missed(found, levels[joined])) {
+            let levels = order.checked_sub(1).map(|order| ORDERED_LEVELS[order]);
+            let adjacent = usize::from(class.shape == CycleShape::Adjacent);
+            if levels.is_some_and(|levels| is_violated(found, levels[adjacent])) {
                 continue;
             }
-            let kinds = class.others.and(extra);
-            let within = match class.first {
-                Kind::Rw => kinds.and(Kinds::RW),
-                Kind::Search => kinds.and(Kinds::SEARCH),
+            let kinds = class.others.union(extra);
+            let scc_kinds = match class.first {
+                EdgeKind::Rw => kinds.union(EdgeKinds::RW),
+                EdgeKind::PredicateRw => kinds.union(EdgeKinds::PREDICATE_RW),
                 _ => kinds,
             };
-            let mut search = Search::new(graph, kinds, class.form);
-            for knot in graph.knots(within) {
-                if let Some(cycle) = search.within(&knot, class.first, &mut work) {
-                    found.push(told(history, class.names[order], &cycle));
+            let mut search = CycleSearch::new(graph, kinds, class.shape);
+            for component in graph.cyclic_components(scc_kinds) {
+                if let Some(cycle) = search.find_in_component(&component, class.first, &mut work) {
+                    found.push(describe_cycle(history, class.names[order], &cycle));
                     break;
                 }
-                if work > WORK_MAX {
+                if work > MAX_WORK {
                     return true;
                 }
             }
@@ -73,59 +81,64 @@ pub(super) fn find(history: &Transactions, graph: &Graph, found: &mut Vec<Anomal
     false
 }
 
-fn is_missed(found: &[Anomaly], level: Level) -> bool {
-    let (weakest, stronger) = missed(found.iter().map(|anomaly| anomaly.name));
+fn is_violated(found: &[Anomaly], level: Level) -> bool {
+    let (weakest, stronger) = violated_levels(found.iter().map(|anomaly| anomaly.name));
     weakest.contains(&level) || stronger.contains(&level)
 }
 
-struct Search<'g> {
-    graph: &'g Graph,
-    kinds: Kinds,
-    form: Form,
+struct CycleSearch<'g> {
+    graph: &'g DependencyGraph,
+    kinds: EdgeKinds,
+    shape: CycleShape,
     /// Generation of the last visit, by node and path state.
-    reached: Vec<[u32; 4]>,
-    by: Vec<[(u32, u8); 4]>,
-    round: u32,
+    visited: Vec<[u32; 4]>,
+    predecessor: Vec<[(u32, u8); 4]>,
+    generation: u32,
     /// Component ID by node.
-    knot: Vec<u32>,
-    knots: u32,
+    component: Vec<u32>,
+    component_id: u32,
     /// Topological heights. A node below the target cannot reach it, which keeps the search local.
     heights: Vec<u32>,
 }
 
-impl<'g> Search<'g> {
-    fn new(graph: &'g Graph, kinds: Kinds, form: Form) -> Self {
+impl<'g> CycleSearch<'g> {
+    fn new(graph: &'g DependencyGraph, kinds: EdgeKinds, shape: CycleShape) -> Self {
         let nodes = graph.nodes as usize;
         Self {
             graph,
             kinds,
-            form,
-            reached: alloc::vec![[0; 4]; nodes],
-            by: alloc::vec![[(0, 0); 4]; nodes],
-            round: 0,
-            knot: alloc::vec![0; nodes],
-            knots: 0,
+            shape,
+            visited: alloc::vec![[0; 4]; nodes],
+            predecessor: alloc::vec![[(0, 0); 4]; nodes],
+            generation: 0,
+            component: alloc::vec![0; nodes],
+            component_id: 0,
             heights: graph.heights(kinds),
         }
     }
 
     /// Finds a cycle that starts with an edge of kind `first`.
-    fn within(&mut self, knot: &[u32], first: Kind, work: &mut u64) -> Option<Vec<Edge>> {
-        self.knots += 1;
-        for node in knot {
-            self.knot[*node as usize] = self.knots;
+    fn find_in_component(
+        &mut self,
+        component: &[u32],
+        first: EdgeKind,
+        work: &mut u64,
+    ) -> Option<Vec<Edge>> {
+        self.component_id += 1;
+        for node in component {
+            self.component[*node as usize] = self.component_id;
         }
         let graph = self.graph;
-        for node in knot.iter().filter(|node| !graph.is_hub(**node)) {
-            for at in graph.of(*node) {
+        for node in component.iter().filter(|node| !graph.is_hub(**node)) {
+            for at in graph.out_edges(*node) {
                 let edge = graph.edges[at];
-                if edge.kind != first || self.knot[edge.to as usize] != self.knots {
+                if edge.kind != first || self.component[edge.to as usize] != self.component_id {
                     continue;
                 }
-                if let Some(cycle) = self.back(edge, work) {
+                if let Some(cycle) = self.shortest_cycle(edge, work) {
                     return Some(cycle);
                 }
-                if *work > WORK_MAX {
+                if *work > MAX_WORK {
                     return None;
                 }
             }
@@ -134,84 +147,105 @@ impl<'g> Search<'g> {
     }
 
     /// The path state after an edge, or `None` if the shape forbids the edge.
-    fn onward(&self, state: u8, kind: Kind) -> Option<u8> {
-        let by_rw = state & BY_RW != 0;
-        match (self.form, kind) {
-            (_, Kind::Pass)
-            | (Form::Any | Form::OneKey | Form::EarlierRead | Form::SameRead, _) => Some(state),
-            (Form::Apart, Kind::Rw | Kind::Search) => (!by_rw).then_some(BY_RW | SECOND),
-            (Form::Apart, _) => Some(state & SECOND),
-            (Form::Joined, Kind::Rw) | (Form::Joined | Form::Sought, Kind::Search) => Some(0),
-            (Form::Joined | Form::Sought, _) => (!by_rw).then_some(0),
+    fn transition(&self, state: u8, kind: EdgeKind) -> Option<u8> {
+        let after_rw = state & AFTER_RW != 0;
+        match (self.shape, kind) {
+            (_, EdgeKind::FromHub)
+            | (
+                CycleShape::Any
+                | CycleShape::SingleKey
+                | CycleShape::EarlierRead
+                | CycleShape::SameRead,
+                _,
+            ) => Some(state),
+            (CycleShape::NonAdjacent, EdgeKind::Rw | EdgeKind::PredicateRw) => {
+                (!after_rw).then_some(AFTER_RW | SECOND_RW)
+            }
+            (CycleShape::NonAdjacent, _) => Some(state & SECOND_RW),
+            (CycleShape::Adjacent, EdgeKind::Rw)
+            | (CycleShape::Adjacent | CycleShape::AdjacentPredicate, EdgeKind::PredicateRw) => {
+                Some(0)
+            }
+            (CycleShape::Adjacent | CycleShape::AdjacentPredicate, _) => (!after_rw).then_some(0),
         }
     }
 
     /// Whether closing the cycle with `last` gives the required shape.
-    fn ends(&self, state: u8, first: Edge, last: Edge) -> bool {
-        let steps = last.step().zip(first.step()).filter(|_| last.kind == Kind::Wr);
-        match self.form {
-            Form::Any | Form::OneKey => true,
-            Form::EarlierRead => steps.is_some_and(|(saw, missed)| saw < missed),
-            Form::SameRead => steps.is_some_and(|(saw, missed)| saw == missed),
-            Form::Apart => state == SECOND,
-            Form::Joined | Form::Sought => state == 0,
+    fn accepts(&self, state: u8, first: Edge, last: Edge) -> bool {
+        let steps = last.step().zip(first.step()).filter(|_| last.kind == EdgeKind::Wr);
+        match self.shape {
+            CycleShape::Any | CycleShape::SingleKey => true,
+            CycleShape::EarlierRead => steps.is_some_and(|(saw, missed)| saw < missed),
+            CycleShape::SameRead => steps.is_some_and(|(saw, missed)| saw == missed),
+            CycleShape::NonAdjacent => state == SECOND_RW,
+            CycleShape::Adjacent | CycleShape::AdjacentPredicate => state == 0,
         }
     }
 
     /// Finds the shortest cycle that starts with `first`.
-    fn back(&mut self, first: Edge, work: &mut u64) -> Option<Vec<Edge>> {
-        self.round += 1;
+    fn shortest_cycle(&mut self, first: Edge, work: &mut u64) -> Option<Vec<Edge>> {
+        self.generation += 1;
         let graph = self.graph;
-        let start = if self.form == Form::Any || self.form.is_special() { 0 } else { BY_RW };
-        let mut line = VecDeque::from([(first.to, start)]);
-        self.reached[first.to as usize][start as usize] = self.round;
-        while let Some((node, state)) = line.pop_front() {
+        let start = if self.shape == CycleShape::Any || self.shape.refines_g_single() {
+            0
+        } else {
+            AFTER_RW
+        };
+        let mut queue = VecDeque::from([(first.to, start)]);
+        self.visited[first.to as usize][start as usize] = self.generation;
+        while let Some((node, state)) = queue.pop_front() {
             // A hub must not make a transaction depend on itself.
             let came_from = graph.is_hub(node).then(|| match (node, state) == (first.to, start) {
                 true => first.from,
-                false => graph.edges[self.by[node as usize][state as usize].0 as usize].from,
+                false => {
+                    graph.edges[self.predecessor[node as usize][state as usize].0 as usize].from
+                }
             });
-            for at in graph.of(node) {
+            for at in graph.out_edges(node) {
                 *work += 1;
                 let edge = graph.edges[at];
-                if !self.kinds.has(edge.kind) || self.knot[edge.to as usize] != self.knots {
+                if !self.kinds.contains(edge.kind)
+                    || self.component[edge.to as usize] != self.component_id
+                {
                     continue;
                 }
                 let is_below = self.heights[edge.to as usize] < self.heights[first.from as usize];
-                let strays = self.form == Form::OneKey && edge.key != first.key;
-                if is_below || strays || came_from == Some(edge.to) {
+                let wrong_key = self.shape == CycleShape::SingleKey && edge.key != first.key;
+                if is_below || wrong_key || came_from == Some(edge.to) {
                     continue;
                 }
-                let Some(now) = self.onward(state, edge.kind) else { continue };
+                let Some(next_state) = self.transition(state, edge.kind) else { continue };
                 if edge.to == first.from {
                     // Passing the same hub twice is a lost update, which is reported separately.
-                    if node == first.to && graph.is_hub(node) || !self.ends(now, first, edge) {
+                    if node == first.to && graph.is_hub(node)
+                        || !self.accepts(next_state, first, edge)
+                    {
                         continue;
                     }
-                    return Some(self.path(first, start, (node, state), edge));
+                    return Some(self.reconstruct_path(first, start, (node, state), edge));
                 }
-                let reached = &mut self.reached[edge.to as usize][now as usize];
-                if *reached != self.round {
-                    *reached = self.round;
-                    self.by[edge.to as usize][now as usize] = (at as u32, state);
-                    line.push_back((edge.to, now));
+                let visited = &mut self.visited[edge.to as usize][next_state as usize];
+                if *visited != self.generation {
+                    *visited = self.generation;
+                    self.predecessor[edge.to as usize][next_state as usize] = (at as u32, state);
+                    queue.push_back((edge.to, next_state));
                 }
             }
         }
         None
     }
 
-    fn path(&self, first: Edge, start: u8, end: (u32, u8), last: Edge) -> Vec<Edge> {
+    fn reconstruct_path(&self, first: Edge, start: u8, end: (u32, u8), last: Edge) -> Vec<Edge> {
         let (mut node, mut state) = end;
-        let mut way = Vec::from([last]);
+        let mut edges = Vec::from([last]);
         while (node, state) != (first.to, start) {
-            let (at, before) = self.by[node as usize][state as usize];
+            let (at, before) = self.predecessor[node as usize][state as usize];
             let edge = self.graph.edges[at as usize];
-            way.push(edge);
+            edges.push(edge);
             (node, state) = (edge.from, before);
         }
-        way.push(first);
-        way.reverse();
-        way
+        edges.push(first);
+        edges.reverse();
+        edges
     }
 }

@@ -1,28 +1,28 @@
 //! Transaction histories: the input of the isolation checker.
 
-use crate::symbol::{Symbol, Symbols};
+use crate::symbol::{Symbol, SymbolTable};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 /// A read or write within a transaction, as (key, value).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Access {
+pub enum MicroOp {
     Append(Symbol, Symbol),
     Write(Symbol, Symbol),
-    List(Symbol, Vec<Symbol>),
+    ReadList(Symbol, Vec<Symbol>),
     /// The value is `ABSENT` if the key did not exist.
-    Value(Symbol, Symbol),
+    ReadRegister(Symbol, Symbol),
 }
 
-impl Access {
+impl MicroOp {
     #[must_use]
     pub fn key(&self) -> Symbol {
         match self {
             Self::Append(key, _)
             | Self::Write(key, _)
-            | Self::List(key, _)
-            | Self::Value(key, _) => *key,
+            | Self::ReadList(key, _)
+            | Self::ReadRegister(key, _) => *key,
         }
     }
 
@@ -30,13 +30,13 @@ impl Access {
     pub fn written(&self) -> Option<Symbol> {
         match self {
             Self::Append(_, value) | Self::Write(_, value) => Some(*value),
-            Self::List(..) | Self::Value(..) => None,
+            Self::ReadList(..) | Self::ReadRegister(..) => None,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
+pub enum TxnOutcome {
     Committed,
     Aborted,
     /// Indeterminate: the client received no result.
@@ -47,27 +47,27 @@ pub enum Fate {
 pub struct Transaction {
     pub client: Symbol,
     /// Logical time: position among all calls and returns.
-    pub call: u32,
+    pub call_time: u32,
     /// Logical time at which the client learned the outcome, or `OPEN`.
-    pub back: u32,
-    pub fate: Fate,
+    pub return_time: u32,
+    pub outcome: TxnOutcome,
     /// In program order. Reads are meaningful only if the transaction committed.
-    pub accesses: Vec<Access>,
+    pub accesses: Vec<MicroOp>,
     /// The number shown in reports, as in `T3`.
-    pub place: u32,
+    pub display_id: u32,
 }
 
 impl Transaction {
     #[must_use]
     pub fn name(&self) -> String {
-        format!("T{}", self.place)
+        format!("T{}", self.display_id)
     }
 }
 
 /// Transactions in start order.
 #[derive(Clone, Debug, Default)]
-pub struct Transactions {
-    pub all: Vec<Transaction>,
+pub struct TxnHistory {
+    pub transactions: Vec<Transaction>,
     /// Interned keys, values and client names.
-    pub words: Symbols,
+    pub symbols: SymbolTable,
 }

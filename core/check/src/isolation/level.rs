@@ -6,18 +6,22 @@ use alloc::vec::Vec;
 pub type Level = &'static str;
 
 /// A level forbids its own anomalies and those of the weaker levels it implies.
-struct Rule {
+struct LevelDefinition {
     level: Level,
     forbids: &'static [&'static str],
-    contains: &'static [Level],
+    implies: &'static [Level],
 }
 
-const fn rule(level: Level, forbids: &'static [&'static str], contains: &'static [Level]) -> Rule {
-    Rule { level, forbids, contains }
+const fn rule(
+    level: Level,
+    forbids: &'static [&'static str],
+    implies: &'static [Level],
+) -> LevelDefinition {
+    LevelDefinition { level, forbids, implies }
 }
 
 /// Topologically sorted, weakest first.
-const RULES: [Rule; 16] = [
+const RULES: [LevelDefinition; 16] = [
     rule(
         "read-uncommitted",
         &["G0", "duplicate-elements", "incompatible-order", "cyclic-versions"],
@@ -88,12 +92,14 @@ pub const LEVELS: [Level; RULES.len()] = {
 };
 
 /// Returns the weakest violated levels, and the stronger levels that imply them.
-pub(super) fn missed<'a>(anomalies: impl Iterator<Item = &'a str>) -> (Vec<Level>, Vec<Level>) {
+pub(super) fn violated_levels<'a>(
+    anomalies: impl Iterator<Item = &'a str>,
+) -> (Vec<Level>, Vec<Level>) {
     let names: Vec<&str> = anomalies.collect();
     let (mut weakest, mut stronger): (Vec<Level>, Vec<Level>) = (Vec::new(), Vec::new());
-    for Rule { level, forbids, contains } in &RULES {
-        let is_missed = |other: &Level| weakest.contains(other) || stronger.contains(other);
-        if contains.iter().any(is_missed) {
+    for LevelDefinition { level, forbids, implies } in &RULES {
+        let is_violated = |other: &Level| weakest.contains(other) || stronger.contains(other);
+        if implies.iter().any(is_violated) {
             stronger.push(level);
         } else if forbids.iter().any(|name| names.contains(name)) {
             weakest.push(level);
@@ -104,10 +110,10 @@ pub(super) fn missed<'a>(anomalies: impl Iterator<Item = &'a str>) -> (Vec<Level
 
 /// The minimal elements of a set of violated levels.
 #[must_use]
-pub fn weakest(missed: &[Level]) -> Vec<Level> {
-    let is_missed = |level: &Level| missed.contains(level);
+pub fn weakest(violated: &[Level]) -> Vec<Level> {
+    let is_violated = |level: &Level| violated.contains(level);
     let rules =
-        RULES.iter().filter(|it| is_missed(&it.level) && !it.contains.iter().any(is_missed));
+        RULES.iter().filter(|it| is_violated(&it.level) && !it.implies.iter().any(is_violated));
     rules.map(|it| it.level).collect()
 }
 

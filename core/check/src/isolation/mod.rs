@@ -12,15 +12,15 @@
 
 mod class;
 mod cycle;
+mod display;
 mod exact;
 mod graph;
 mod history;
 mod level;
-mod tell;
 mod versions;
 
-pub use exact::{Look, Version, judge_exact};
-pub use history::{Access, Fate, Transaction, Transactions};
+pub use exact::{StatementRead, Version, check_exact};
+pub use history::{MicroOp, Transaction, TxnHistory, TxnOutcome};
 pub use level::{LEVELS, Level, implied, weakest};
 
 use alloc::string::String;
@@ -30,45 +30,45 @@ use alloc::vec::Vec;
 pub struct Anomaly {
     /// For example `G-single-item`.
     pub name: &'static str,
-    pub words: String,
+    pub description: String,
     /// The last step leads back to the first. Empty if the anomaly is not a cycle.
-    pub cycle: Vec<Hop>,
+    pub cycle: Vec<CycleStep>,
     /// The cycle's edges in order, or the single forbidden dependency. Empty if unknown.
-    pub links: Vec<Link>,
+    pub links: Vec<DependencyEdge>,
 }
 
 /// A human-readable edge of a cycle.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Hop {
+pub struct CycleStep {
     /// Index of the source transaction.
     pub from: u32,
-    pub words: String,
+    pub description: String,
     /// Premises of an inferred edge; empty if observed directly.
-    pub because: Vec<String>,
+    pub reasons: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
-pub enum Dependence {
+pub enum DependencyKind {
     /// Write dependency (`ww`).
-    Replaced,
+    WriteWrite,
     /// Read dependency (`wr`).
-    Read,
+    WriteRead,
     /// Item anti-dependency (`rw`).
-    Outdated,
+    ReadWrite,
     /// Predicate anti-dependency (a phantom).
-    Appeared,
+    PredicateReadWrite,
     /// Session or real-time order.
-    Later,
+    Order,
 }
 
 /// Transaction `to` must be serialized after `from`.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct Link {
+pub struct DependencyEdge {
     /// Transaction index.
     pub from: u32,
     /// Transaction index.
     pub to: u32,
-    pub how: Dependence,
+    pub kind: DependencyKind,
     /// Empty for session and real-time edges.
     pub key: String,
     /// The value written, or the value that `from` read.
@@ -78,27 +78,30 @@ pub struct Link {
     pub source: Option<u32>,
 }
 
-impl Link {
+impl DependencyEdge {
     /// The `wr` and `ww` edges from which an anti-dependency is derived.
     #[must_use]
     pub fn premises(&self) -> Option<[Self; 2]> {
-        let from = self
-            .source
-            .filter(|_| matches!(self.how, Dependence::Outdated | Dependence::Appeared))?;
+        let from = self.source.filter(|_| {
+            matches!(self.kind, DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite)
+        })?;
         let link = |to, how| Self {
             from,
             to,
-            how,
+            kind: how,
             key: self.key.clone(),
             value: String::new(),
             source: None,
         };
-        Some([link(self.from, Dependence::Read), link(self.to, Dependence::Replaced)])
+        Some([
+            link(self.from, DependencyKind::WriteRead),
+            link(self.to, DependencyKind::WriteWrite),
+        ])
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Isolation {
+pub struct IsolationReport {
     /// At most one of each kind.
     pub anomalies: Vec<Anomaly>,
     /// Number of committed transactions.
@@ -107,28 +110,28 @@ pub struct Isolation {
     pub exhausted: bool,
 }
 
-impl Isolation {
+impl IsolationReport {
     /// Returns the weakest violated levels, and the stronger levels that imply them.
     #[must_use]
-    pub fn missed(&self) -> (Vec<Level>, Vec<Level>) {
-        level::missed(self.anomalies.iter().map(|anomaly| anomaly.name))
+    pub fn violated_levels(&self) -> (Vec<Level>, Vec<Level>) {
+        level::violated_levels(self.anomalies.iter().map(|anomaly| anomaly.name))
     }
 
     /// Whether no anomaly found violates `level`.
     #[must_use]
     pub fn allows(&self, level: Level) -> bool {
-        let (weakest, stronger) = self.missed();
+        let (weakest, stronger) = self.violated_levels();
         !weakest.contains(&level) && !stronger.contains(&level)
     }
 }
 
 /// Finds isolation anomalies, inferring version orders from reads.
 #[must_use]
-pub fn judge(history: &Transactions) -> Isolation {
-    let found = versions::read(history);
-    let mut anomalies = found.anomalies;
-    let exhausted = cycle::find(history, &found.graph, &mut anomalies);
-    Isolation { anomalies, committed: found.committed, exhausted }
+pub fn check(history: &TxnHistory) -> IsolationReport {
+    let inferred = versions::infer_dependencies(history);
+    let mut anomalies = inferred.anomalies;
+    let exhausted = cycle::find(history, &inferred.graph, &mut anomalies);
+    IsolationReport { anomalies, committed: inferred.committed, exhausted }
 }
 
 #[cfg(test)]

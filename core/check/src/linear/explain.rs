@@ -1,9 +1,9 @@
 //! Explains a violation: bisects for the first non-linearizable return, linearizes the prefix
 //! before it, then shrinks the history to a minimal counterexample.
 
-use super::Hunt;
-use super::search::End;
-use super::shrink::Shrink;
+use super::PartitionSearch;
+use super::search::SearchOutcome;
+use super::shrink::Shrinker;
 use crate::history::{History, OPEN, Output};
 use crate::symbol::Symbol;
 use alloc::vec::Vec;
@@ -19,14 +19,14 @@ pub struct Violation {
     /// needed.
     pub order: Vec<u32>,
     /// A small non-linearizable subset that includes the culprit, in call order.
-    pub smallest: Vec<u32>,
+    pub counterexample: Vec<u32>,
     /// Whether dropping any further removable operation makes the counterexample linearizable.
-    pub is_smallest: bool,
+    pub is_minimal: bool,
 }
 
 /// Builds a `Violation` incrementally.
 #[derive(Clone, Debug)]
-pub(super) struct Explanation {
+pub(super) struct Explainer {
     violation: Violation,
     operations: Vec<u32>,
     /// Sorted (return time, operation). Invariant: the first `low` are linearizable, the first
@@ -35,11 +35,11 @@ pub(super) struct Explanation {
     low: usize,
     high: usize,
     stage: Stage,
-    search: Option<Hunt>,
+    search: Option<PartitionSearch>,
     memory: usize,
     work: u64,
     /// A shrink probe exceeded its budget, so the result may not be minimal.
-    unsure: bool,
+    inconclusive: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -47,17 +47,17 @@ enum Stage {
     /// Looks for the culprit between `low` and `high`.
     Bisect,
     /// Linearizes the history up to the culprit.
-    Order,
-    Shrink(Shrink),
+    FindPrefix,
+    Shrink(Shrinker),
     Done,
 }
 
 /// A probe that exceeds this limit is treated as linearizable.
-const QUESTION_MAX: u64 = 20_000_000;
+const MAX_PROBE_WORK: u64 = 20_000_000;
 /// Limit for all probes together.
-const WORK_MAX: u64 = 400_000_000;
+const MAX_WORK: u64 = 400_000_000;
 
-impl Explanation {
+impl Explainer {
     /// `operations` must be non-linearizable on `keys`.
     pub(super) fn new(
         history: &History,
@@ -66,17 +66,18 @@ impl Explanation {
         memory: usize,
     ) -> Self {
         let operation = |at: u32| &history.operations[at as usize];
-        let returned = operations
-            .iter()
-            .filter(|at| operation(**at).back != OPEN && operation(**at).output != Output::Never);
-        let mut returns: Vec<(u32, u32)> = returned.map(|at| (operation(*at).back, *at)).collect();
+        let returned = operations.iter().filter(|at| {
+            operation(**at).return_time != OPEN && operation(**at).output != Output::Failed
+        });
+        let mut returns: Vec<(u32, u32)> =
+            returned.map(|at| (operation(*at).return_time, *at)).collect();
         returns.sort();
         let violation = Violation {
             keys: keys.to_vec(),
             culprit: returns.last().map_or(0, |(_, at)| *at),
             order: Vec::new(),
-            smallest: operations.to_vec(),
-            is_smallest: false,
+            counterexample: operations.to_vec(),
+            is_minimal: false,
         };
         let high = returns.len();
         Self {
@@ -89,7 +90,7 @@ impl Explanation {
             search: None,
             memory,
             work: 0,
-            unsure: false,
+            inconclusive: false,
         }
     }
 
@@ -108,48 +109,50 @@ impl Explanation {
     pub(super) fn advance(&mut self, history: &History, work: u64) {
         let until = self.work.saturating_add(work);
         while self.work < until && !self.is_done() {
-            if self.search.is_none() && !self.ask(history) {
+            if self.search.is_none() && !self.start_probe(history) {
                 continue;
             }
             let Some(search) = self.search.as_mut() else { continue };
             let before = search.work();
-            let end =
-                search.advance(history, until.saturating_sub(self.work).clamp(1, QUESTION_MAX));
+            let outcome =
+                search.advance(history, until.saturating_sub(self.work).clamp(1, MAX_PROBE_WORK));
             self.work += search.work() - before + 1;
-            if end.is_none() && search.work() < QUESTION_MAX && self.work < WORK_MAX {
+            if outcome.is_none() && search.work() < MAX_PROBE_WORK && self.work < MAX_WORK {
                 continue;
             }
-            let found = (end == Some(End::Found)).then(|| search.order());
+            let found = (outcome == Some(SearchOutcome::Linearizable)).then(|| search.order());
             self.search = None;
-            self.unsure |= !matches!(end, Some(End::Found | End::None))
-                && matches!(self.stage, Stage::Shrink(_));
-            self.hear(history, end == Some(End::None), found);
+            self.inconclusive |= !matches!(
+                outcome,
+                Some(SearchOutcome::Linearizable | SearchOutcome::NotLinearizable)
+            ) && matches!(self.stage, Stage::Shrink(_));
+            self.finish_probe(history, outcome == Some(SearchOutcome::NotLinearizable), found);
         }
     }
 
     /// Returns false if it advanced the stage instead of starting a search.
-    fn ask(&mut self, history: &History) -> bool {
-        let tired = self.work >= WORK_MAX;
-        let asked = match &mut self.stage {
-            Stage::Bisect if self.high - self.low > 1 && !tired => {
+    fn start_probe(&mut self, history: &History) -> bool {
+        let exhausted = self.work >= MAX_WORK;
+        let probe = match &mut self.stage {
+            Stage::Bisect if self.high - self.low > 1 && !exhausted => {
                 let until = self.returns[(self.low + self.high) / 2 - 1].0;
                 Some((self.operations.clone(), until))
             }
             Stage::Bisect => {
                 self.violation.culprit = self.returns[self.high - 1].1;
-                self.stage = Stage::Order;
+                self.stage = Stage::FindPrefix;
                 None
             }
-            Stage::Order => {
+            Stage::FindPrefix => {
                 let until = self.high.checked_sub(2).map_or(0, |before| self.returns[before].0);
                 Some((self.operations.clone(), until))
             }
-            Stage::Shrink(shrink) => {
+            Stage::Shrink(shrinker) => {
                 let until = self.returns[self.high - 1].0;
-                match shrink.next(history).filter(|_| !tired) {
-                    Some(fewer) => Some((fewer, until)),
+                match shrinker.next_candidate(history).filter(|_| !exhausted) {
+                    Some(candidate) => Some((candidate, until)),
                     None => {
-                        self.violation.is_smallest = !tired && !self.unsure;
+                        self.violation.is_minimal = !exhausted && !self.inconclusive;
                         self.stage = Stage::Done;
                         None
                     }
@@ -157,34 +160,34 @@ impl Explanation {
             }
             Stage::Done => None,
         };
-        let Some((operations, until)) = asked else { return false };
+        let Some((operations, until)) = probe else { return false };
         self.work += operations.len() as u64;
         let keys = &self.violation.keys;
-        self.search = Some(Hunt::new(history, keys, &operations, until, self.memory));
+        self.search = Some(PartitionSearch::new(history, keys, &operations, until, self.memory));
         true
     }
 
-    fn hear(&mut self, history: &History, none: bool, found: Option<Vec<u32>>) {
+    fn finish_probe(&mut self, history: &History, violated: bool, found: Option<Vec<u32>>) {
         match &mut self.stage {
             Stage::Bisect => {
                 let middle = (self.low + self.high) / 2;
-                if none {
+                if violated {
                     self.high = middle;
                 } else {
                     self.low = middle;
                 }
             }
-            Stage::Order => {
+            Stage::FindPrefix => {
                 self.violation.order = found.unwrap_or_default();
                 let until = self.returns[self.high - 1].0;
                 let Violation { keys, culprit, .. } = &self.violation;
-                let shrink = Shrink::new(history, keys, &self.operations, until, *culprit);
-                self.violation.smallest = shrink.left().to_vec();
-                self.stage = Stage::Shrink(shrink);
+                let shrinker = Shrinker::new(history, keys, &self.operations, until, *culprit);
+                self.violation.counterexample = shrinker.remaining().to_vec();
+                self.stage = Stage::Shrink(shrinker);
             }
-            Stage::Shrink(shrink) => {
-                shrink.hear(none);
-                self.violation.smallest = shrink.left().to_vec();
+            Stage::Shrink(shrinker) => {
+                shrinker.record_result(violated);
+                self.violation.counterexample = shrinker.remaining().to_vec();
             }
             Stage::Done => {}
         }

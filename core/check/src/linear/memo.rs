@@ -5,18 +5,18 @@
 //! concurrency. Open operations are encoded as a use count per group. Of two otherwise equal
 //! configurations, the one that used fewer open operations dominates.
 
-use super::space::State;
+use super::space::StateId;
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
 /// Offset into `Memo::words`.
-pub(super) type Place = u32;
+pub(super) type ConfigId = u32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kept {
-    New(Place),
+pub(super) enum MemoInsert {
+    New(ConfigId),
     /// An equal or dominating configuration was already visited.
-    Known,
+    Dominated,
     /// The memory limit is reached.
     Full,
 }
@@ -27,29 +27,29 @@ pub(super) struct Memo {
     /// holes, (group, use count) pairs.
     words: Vec<u32>,
     /// Open-addressing table keyed by frontier, state and holes: fingerprint and newest record.
-    table: Vec<(u32, Place)>,
-    cores: usize,
+    table: Vec<(u32, ConfigId)>,
+    occupied: usize,
     limit: usize,
 }
 
-const HEAD: usize = 5;
+const HEADER_WORDS: usize = 5;
 const NONE: u32 = u32::MAX;
 
 /// Zobrist hash of a hole; combined by XOR.
-pub(super) fn mark(hole: u32) -> u64 {
+pub(super) fn hole_hash(hole: u32) -> u64 {
     mix(u64::from(hole) + 1)
 }
 
 impl Memo {
     /// `limit` is in 32-bit words.
     pub(super) fn new(limit: usize) -> Self {
-        Self { words: Vec::new(), table: alloc::vec![(0, NONE); 64], cores: 0, limit }
+        Self { words: Vec::new(), table: alloc::vec![(0, NONE); 64], occupied: 0, limit }
     }
 
     /// Returns the frontier, state and holes.
-    pub(super) fn read(&self, place: Place) -> (u32, State, &[u32]) {
-        let at = place as usize;
-        let holes = &self.words[at + HEAD..at + HEAD + self.words[at + 3] as usize];
+    pub(super) fn read(&self, config: ConfigId) -> (u32, StateId, &[u32]) {
+        let at = config as usize;
+        let holes = &self.words[at + HEADER_WORDS..at + HEADER_WORDS + self.words[at + 3] as usize];
         (self.words[at + 1], self.words[at + 2], holes)
     }
 
@@ -60,22 +60,22 @@ impl Memo {
 
     /// Inserts a configuration unless it is dominated. `external_words` also count towards the
     /// limit; each dominance test adds to `work`.
-    pub(super) fn keep(
+    pub(super) fn insert(
         &mut self,
-        (front, state, holes): (u32, State, &[u32]),
-        marks: u64,
+        (frontier, state, holes): (u32, StateId, &[u32]),
+        holes_hash: u64,
         used: &[u32],
-        beside: usize,
+        external_words: usize,
         work: &mut u64,
-    ) -> Kept {
-        let bits = mix(u64::from(front) << 32 | u64::from(state)) ^ marks;
-        let half = (bits >> 32) as u32;
+    ) -> MemoInsert {
+        let hash = mix(u64::from(frontier) << 32 | u64::from(state)) ^ holes_hash;
+        let fingerprint = (hash >> 32) as u32;
         let mask = self.table.len() - 1;
-        let mut slot = half as usize & mask;
+        let mut slot = fingerprint as usize & mask;
         let mut first = NONE;
         while self.table[slot].1 != NONE {
             let (other, at) = self.table[slot];
-            if other == half && self.read(at) == (front, state, holes) {
+            if other == fingerprint && self.read(at) == (frontier, state, holes) {
                 first = at;
                 break;
             }
@@ -84,43 +84,43 @@ impl Memo {
         let mut other = first;
         while other != NONE {
             *work += 1;
-            if self.uses_no_more(other, used) {
-                return Kept::Known;
+            if self.dominates(other, used) {
+                return MemoInsert::Dominated;
             }
             other = self.words[other as usize];
         }
-        let place = self.words.len();
-        if beside + self.len() + HEAD + holes.len() + 2 * used.len() > self.limit {
-            return Kept::Full;
+        let config = self.words.len();
+        if external_words + self.len() + HEADER_WORDS + holes.len() + 2 * used.len() > self.limit {
+            return MemoInsert::Full;
         }
         let groups = used.iter().filter(|count| **count > 0).count() as u32;
-        self.words.extend([first, front, state, holes.len() as u32, groups]);
+        self.words.extend([first, frontier, state, holes.len() as u32, groups]);
         self.words.extend_from_slice(holes);
         for (group, count) in (0..).zip(used).filter(|(_, count)| **count > 0) {
             self.words.extend([group, *count]);
         }
-        self.table[slot] = (half, place as u32);
+        self.table[slot] = (fingerprint, config as u32);
         if first == NONE {
-            self.cores += 1;
-            if self.cores * 2 > self.table.len() {
+            self.occupied += 1;
+            if self.occupied * 2 > self.table.len() {
                 self.grow();
             }
         }
-        Kept::New(place as u32)
+        MemoInsert::New(config as u32)
     }
 
     /// Whether `config` used no open operation beyond those in `used`.
-    fn uses_no_more(&self, place: Place, used: &[u32]) -> bool {
-        let at = place as usize;
-        let from = at + HEAD + self.words[at + 3] as usize;
+    fn dominates(&self, config: ConfigId, used: &[u32]) -> bool {
+        let at = config as usize;
+        let from = at + HEADER_WORDS + self.words[at + 3] as usize;
         let pairs = &self.words[from..from + 2 * self.words[at + 4] as usize];
         pairs.chunks_exact(2).all(|pair| pair[1] <= used[pair[0] as usize])
     }
 
     fn grow(&mut self) {
         let size = self.table.len() * 2;
-        let smaller = core::mem::replace(&mut self.table, alloc::vec![(0, NONE); size]);
-        for entry in smaller.into_iter().filter(|(_, place)| *place != NONE) {
+        let old_table = core::mem::replace(&mut self.table, alloc::vec![(0, NONE); size]);
+        for entry in old_table.into_iter().filter(|(_, config)| *config != NONE) {
             let mut slot = entry.0 as usize & (size - 1);
             while self.table[slot].1 != NONE {
                 slot = (slot + 1) & (size - 1);
@@ -135,39 +135,42 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_that_uses_more_is_known_and_one_that_uses_less_is_new() {
+    fn using_more_open_operations_is_dominated() {
         let mut memo = Memo::new(1_000);
         let mut work = 0;
-        let mut keep = |state, holes: &[u32], used: &[u32]| {
-            let marks = holes.iter().fold(0, |marks, hole| marks ^ mark(*hole));
-            matches!(memo.keep((5, state, holes), marks, used, 0, &mut work), Kept::New(_))
+        let mut insert = |state, holes: &[u32], used: &[u32]| {
+            let holes_hash = holes.iter().fold(0, |holes_hash, hole| holes_hash ^ hole_hash(*hole));
+            matches!(
+                memo.insert((5, state, holes), holes_hash, used, 0, &mut work),
+                MemoInsert::New(_)
+            )
         };
-        assert!(keep(1, &[3], &[1, 1]));
-        assert!(!keep(1, &[3], &[1, 1]));
-        assert!(!keep(1, &[3], &[2, 1]));
-        assert!(keep(1, &[3], &[2, 0]));
-        assert!(keep(1, &[3], &[0, 2]));
-        assert!(!keep(1, &[3], &[2, 2]));
-        assert!(keep(2, &[3], &[2, 2]));
-        assert!(keep(1, &[4], &[2, 2]));
-        assert!(keep(1, &[], &[0, 0]));
+        assert!(insert(1, &[3], &[1, 1]));
+        assert!(!insert(1, &[3], &[1, 1]));
+        assert!(!insert(1, &[3], &[2, 1]));
+        assert!(insert(1, &[3], &[2, 0]));
+        assert!(insert(1, &[3], &[0, 2]));
+        assert!(!insert(1, &[3], &[2, 2]));
+        assert!(insert(2, &[3], &[2, 2]));
+        assert!(insert(1, &[4], &[2, 2]));
+        assert!(insert(1, &[], &[0, 0]));
         assert!(work > 0);
     }
 
     #[test]
-    fn many_places_are_found_again_and_a_full_memory_says_so() {
+    fn grows_until_memory_limit() {
         let mut memo = Memo::new(30_000);
         let mut work = 0;
-        let mut keep = |memo: &mut Memo, state: State| {
-            memo.keep((1, state, &[state]), mark(state), &[], 0, &mut work)
+        let mut insert = |memo: &mut Memo, state: StateId| {
+            memo.insert((1, state, &[state]), hole_hash(state), &[], 0, &mut work)
         };
         for state in 0..2_000 {
-            assert!(matches!(keep(&mut memo, state), Kept::New(_)));
+            assert!(matches!(insert(&mut memo, state), MemoInsert::New(_)));
         }
         for state in 0..2_000 {
-            assert_eq!(keep(&mut memo, state), Kept::Known);
+            assert_eq!(insert(&mut memo, state), MemoInsert::Dominated);
         }
-        let full = (2_000..4_000).any(|state| keep(&mut memo, state) == Kept::Full);
+        let full = (2_000..4_000).any(|state| insert(&mut memo, state) == MemoInsert::Full);
         assert!(full && memo.len() <= 30_000);
     }
 }

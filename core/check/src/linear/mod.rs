@@ -22,38 +22,38 @@
 
 mod append;
 mod explain;
-mod hunt;
-mod joint;
 mod key_history;
-mod lane;
 mod memo;
-mod part;
+mod multi_key;
+mod partition;
+mod partition_search;
 mod rows;
 mod search;
 mod shrink;
+mod single_key;
 mod space;
 #[cfg(test)]
 mod tests;
 mod zone;
 
 pub use explain::Violation;
-pub use part::Part;
+pub use partition::KeyPartition;
 
 use super::history::{History, Input, OPEN, Operation, Output};
-use super::model::{CasRegister, Entry, Model, Register, VersionedEntry};
+use super::model::{CasRegister, KvEntry, Model, Register, VersionedEntry};
 use super::symbol::ABSENT;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::fmt;
-use explain::Explanation;
-use hunt::Hunt;
-use part::Task;
-use search::End;
+use explain::Explainer;
+use partition::Task;
+use partition_search::PartitionSearch;
+use search::SearchOutcome;
 
 /// The sequential specification to check against.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Object {
+pub enum ModelKind {
     /// Get and put.
     Register,
     /// Get, put and compare-and-set.
@@ -64,14 +64,14 @@ pub enum Object {
     Versioned,
 }
 
-impl Object {
+impl ModelKind {
     /// Whether the model supports all of the operation's accesses. `Versioned` supports no batches.
     #[must_use]
-    pub fn knows(self, history: &History, operation: &Operation) -> bool {
+    pub fn supports(self, history: &History, operation: &Operation) -> bool {
         let versions = self == Self::Versioned;
         !(versions && operation.is_batch())
-            && history.each(operation).all(|access| {
-                self.takes(access.input)
+            && history.accesses_of(operation).all(|access| {
+                self.supports_input(access.input)
                     && match access.output {
                         Output::FoundAt(..) => versions,
                         Output::Found(_) => !versions,
@@ -80,12 +80,12 @@ impl Object {
             })
     }
 
-    fn takes(self, input: Input) -> bool {
+    fn supports_input(self, input: Input) -> bool {
         match self {
-            Self::Register => Register.takes(input),
-            Self::CasRegister => CasRegister.takes(input),
-            Self::Store => Entry.takes(input),
-            Self::Versioned => VersionedEntry.takes(input),
+            Self::Register => Register.supports_input(input),
+            Self::CasRegister => CasRegister.supports_input(input),
+            Self::Store => KvEntry.supports_input(input),
+            Self::Versioned => VersionedEntry.supports_input(input),
         }
     }
 }
@@ -107,7 +107,7 @@ impl Default for Budget {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Linearizable,
-    Not,
+    NotLinearizable,
     /// The budget ran out.
     Unknown,
 }
@@ -116,7 +116,7 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Linearizable => "linearizable",
-            Self::Not => "not linearizable",
+            Self::NotLinearizable => "not linearizable",
             Self::Unknown => "unknown",
         })
     }
@@ -124,76 +124,85 @@ impl fmt::Display for Verdict {
 
 /// Index of an operation that the model does not support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Unjudged(pub u32);
+pub struct UnsupportedOperation(pub u32);
 
 /// A resumable check with bounded work and memory.
 #[derive(Clone, Debug)]
-pub struct Judgement {
+pub struct LinearizabilityChecker {
     history: Rc<History>,
     budget: Budget,
-    parts: Vec<Part>,
+    partitions: Vec<KeyPartition>,
     /// Pending searches. Those that exceed `FIRST_ATTEMPT_WORK` are requeued.
     tasks: VecDeque<Task>,
     /// Number of tasks that have not had a first attempt.
-    fresh: usize,
+    untried: usize,
     work: u64,
-    places: u64,
-    search: Option<Hunt>,
-    explanation: Option<Explanation>,
+    configurations: u64,
+    search: Option<PartitionSearch>,
+    explainer: Option<Explainer>,
     verdict: Option<Verdict>,
 }
 
 /// Limits each task's first attempt, so that a hard partition cannot hide an easy violation.
-const FIRST_TRY: u64 = 2_000_000;
+const FIRST_ATTEMPT_WORK: u64 = 2_000_000;
 
-impl Judgement {
-    pub fn new(history: Rc<History>, object: Object, budget: Budget) -> Result<Self, Unjudged> {
-        let unknown = |operation: &Operation| !object.knows(&history, operation);
+impl LinearizabilityChecker {
+    pub fn new(
+        history: Rc<History>,
+        model: ModelKind,
+        budget: Budget,
+    ) -> Result<Self, UnsupportedOperation> {
+        let unknown = |operation: &Operation| !model.supports(&history, operation);
         if let Some(at) = history.operations.iter().position(unknown) {
-            return Err(Unjudged(at as u32));
+            return Err(UnsupportedOperation(at as u32));
         }
-        let parts = part::parts(&history);
-        Ok(Self::about(history, budget, parts))
+        let partitions = partition::partitions(&history);
+        Ok(Self::with_partitions(history, budget, partitions))
     }
 
-    fn about(history: Rc<History>, budget: Budget, parts: Vec<Part>) -> Self {
-        let tasks = part::tasks(&history, &parts);
+    fn with_partitions(
+        history: Rc<History>,
+        budget: Budget,
+        partitions: Vec<KeyPartition>,
+    ) -> Self {
+        let tasks = partition::tasks(&history, &partitions);
         Self {
             history,
             budget,
-            parts,
-            fresh: tasks.len(),
+            partitions,
+            untried: tasks.len(),
             tasks,
             work: 0,
-            places: 0,
+            configurations: 0,
             search: None,
-            explanation: None,
+            explainer: None,
             verdict: None,
         }
     }
 
     /// Wraps a history for display only, with the verdict `Unknown`.
     #[must_use]
-    pub fn withheld(history: Rc<History>) -> Self {
+    pub fn unchecked(history: Rc<History>) -> Self {
         let operations = (0..history.operations.len() as u32).collect();
         let key = history.operations.first().map_or(ABSENT, |operation| operation.key);
         let verdict = Some(Verdict::Unknown);
-        let part = Part { keys: alloc::vec![key], operations, verdict, order: Vec::new() };
-        let nothing = Budget { work: 0, memory: 0 };
-        Self { verdict, ..Self::about(history, nothing, alloc::vec![part]) }
+        let partition =
+            KeyPartition { keys: alloc::vec![key], operations, verdict, order: Vec::new() };
+        let zero_budget = Budget { work: 0, memory: 0 };
+        Self { verdict, ..Self::with_partitions(history, zero_budget, alloc::vec![partition]) }
     }
 
     /// Runs for about `work` units and returns `is_done()`.
     pub fn advance(&mut self, work: u64) -> bool {
         let until = self.work.saturating_add(work);
         while self.work < until && !self.is_done() {
-            match self.explanation.as_mut() {
-                Some(explanation) => {
-                    let before = explanation.work();
-                    explanation.advance(&self.history, until - self.work);
-                    self.work += explanation.work() - before;
+            match self.explainer.as_mut() {
+                Some(explainer) => {
+                    let before = explainer.work();
+                    explainer.advance(&self.history, until - self.work);
+                    self.work += explainer.work() - before;
                 }
-                None => self.search_on(until),
+                None => self.advance_search(until),
             }
         }
         self.is_done()
@@ -202,7 +211,7 @@ impl Judgement {
     /// Runs until there is a verdict, without explaining a violation.
     pub fn decide(&mut self) -> Verdict {
         while self.verdict.is_none() {
-            self.search_on(u64::MAX);
+            self.advance_search(u64::MAX);
         }
         self.verdict.unwrap_or(Verdict::Unknown)
     }
@@ -210,7 +219,7 @@ impl Judgement {
     /// Whether the verdict is known and any violation is explained.
     #[must_use]
     pub fn is_done(&self) -> bool {
-        self.verdict.is_some() && self.explanation.as_ref().is_none_or(Explanation::is_done)
+        self.verdict.is_some() && self.explainer.as_ref().is_none_or(Explainer::is_done)
     }
 
     #[must_use]
@@ -220,14 +229,14 @@ impl Judgement {
 
     /// Checking stops at the first violation, so some partitions may have no verdict.
     #[must_use]
-    pub fn parts(&self) -> &[Part] {
-        &self.parts
+    pub fn partitions(&self) -> &[KeyPartition] {
+        &self.partitions
     }
 
     /// The explanation is partial until `is_done()`.
     #[must_use]
     pub fn violation(&self) -> Option<&Violation> {
-        self.explanation.as_ref().map(Explanation::violation)
+        self.explainer.as_ref().map(Explainer::violation)
     }
 
     #[must_use]
@@ -238,18 +247,18 @@ impl Judgement {
     /// Work done and configurations visited.
     #[must_use]
     pub fn spent(&self) -> (u64, u64) {
-        (self.work, self.places)
+        (self.work, self.configurations)
     }
 
     /// Numbers of decided and total operations.
     #[must_use]
     pub fn progress(&self) -> (u32, u32) {
-        let decided = self.parts.iter().filter(|part| part.verdict.is_some());
-        let done: usize = decided.map(|part| part.operations.len()).sum();
+        let decided = self.partitions.iter().filter(|partition| partition.verdict.is_some());
+        let done: usize = decided.map(|partition| partition.operations.len()).sum();
         (done as u32, self.history.operations.len() as u32)
     }
 
-    fn search_on(&mut self, until: u64) {
+    fn advance_search(&mut self, until: u64) {
         if self.verdict.is_some() {
             return;
         }
@@ -257,54 +266,61 @@ impl Judgement {
             self.verdict = Some(Verdict::Unknown);
             return;
         }
-        let decided = |task: &Task| self.parts[task.part()].verdict == Some(Verdict::Linearizable);
+        let decided =
+            |task: &Task| self.partitions[task.partition()].verdict == Some(Verdict::Linearizable);
         if self.search.is_none() && self.tasks.front().is_some_and(decided) {
-            self.fresh = self.fresh.saturating_sub(1);
+            self.untried = self.untried.saturating_sub(1);
             self.tasks.pop_front();
             return;
         }
         let Some(task) = self.tasks.front() else {
-            let unknown = self.parts.iter().any(|part| part.verdict != Some(Verdict::Linearizable));
+            let unknown = self
+                .partitions
+                .iter()
+                .any(|partition| partition.verdict != Some(Verdict::Linearizable));
             self.verdict = Some(if unknown { Verdict::Unknown } else { Verdict::Linearizable });
             return;
         };
         let (history, memory) = (&self.history, self.budget.memory);
         let search = self.search.get_or_insert_with(|| {
-            let (keys, operations) = task.about(&self.parts);
-            Hunt::new(history, keys, operations, OPEN, memory)
+            let (keys, operations) = task.scope(&self.partitions);
+            PartitionSearch::new(history, keys, operations, OPEN, memory)
         });
         let before = search.work();
-        let left = if self.fresh > 0 { FIRST_TRY.saturating_sub(before) } else { u64::MAX };
-        let end = search
-            .advance(history, left.min(until.min(self.budget.work).saturating_sub(self.work)));
+        let remaining =
+            if self.untried > 0 { FIRST_ATTEMPT_WORK.saturating_sub(before) } else { u64::MAX };
+        let outcome = search
+            .advance(history, remaining.min(until.min(self.budget.work).saturating_sub(self.work)));
         self.work += search.work() - before + 1;
-        let tired = self.fresh > 0 && search.work() >= FIRST_TRY;
-        if end.is_none() && !tired {
+        let exhausted = self.untried > 0 && search.work() >= FIRST_ATTEMPT_WORK;
+        if outcome.is_none() && !exhausted {
             return;
         }
-        self.fresh = self.fresh.saturating_sub(1);
+        self.untried = self.untried.saturating_sub(1);
         let (Some(search), Some(task)) = (self.search.take(), self.tasks.pop_front()) else {
             return;
         };
-        let Some(end) = end else {
+        let Some(outcome) = outcome else {
             self.tasks.push_back(task);
             return;
         };
-        self.places += search.places();
-        match (end, &task) {
-            (End::None, task) => {
-                let (keys, operations) = task.about(&self.parts);
-                self.explanation = Some(Explanation::new(history, keys, operations, memory));
-                self.parts[task.part()].verdict = Some(Verdict::Not);
-                self.verdict = Some(Verdict::Not);
+        self.configurations += search.configurations();
+        match (outcome, &task) {
+            (SearchOutcome::NotLinearizable, task) => {
+                let (keys, operations) = task.scope(&self.partitions);
+                self.explainer = Some(Explainer::new(history, keys, operations, memory));
+                self.partitions[task.partition()].verdict = Some(Verdict::NotLinearizable);
+                self.verdict = Some(Verdict::NotLinearizable);
             }
-            (End::Found, Task::Whole(part)) => {
-                self.parts[*part].verdict = Some(Verdict::Linearizable);
-                self.parts[*part].order = search.order();
+            (SearchOutcome::Linearizable, Task::Whole(partition)) => {
+                self.partitions[*partition].verdict = Some(Verdict::Linearizable);
+                self.partitions[*partition].order = search.order();
             }
-            (End::Full, Task::Whole(part)) => self.parts[*part].verdict = Some(Verdict::Unknown),
+            (SearchOutcome::OutOfMemory, Task::Whole(partition)) => {
+                self.partitions[*partition].verdict = Some(Verdict::Unknown)
+            }
             // A single-key projection can only refute its partition.
-            (End::Found | End::Full, Task::Key(..)) => {}
+            (SearchOutcome::Linearizable | SearchOutcome::OutOfMemory, Task::Key(..)) => {}
         }
     }
 }

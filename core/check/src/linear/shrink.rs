@@ -12,20 +12,20 @@ use crate::symbol::{ABSENT, Symbol};
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug)]
-pub(super) struct Shrink {
+pub(super) struct Shrinker {
     /// Sorted.
     keys: Vec<Symbol>,
-    left: Vec<u32>,
+    remaining: Vec<u32>,
     culprit: u32,
     until: u32,
-    size: usize,
-    at: usize,
+    chunk_size: usize,
+    cursor: usize,
     /// Whether anything was removed since the last single-operation pass began.
     changed: bool,
-    asked: Vec<u32>,
+    candidate: Vec<u32>,
 }
 
-impl Shrink {
+impl Shrinker {
     /// Starts with the operations called by `until`. The culprit is never removed.
     pub(super) fn new(
         history: &History,
@@ -36,87 +36,97 @@ impl Shrink {
     ) -> Self {
         let mut keys = keys.to_vec();
         keys.sort();
-        let mut left: Vec<u32> = operations.to_vec();
-        left.retain(|at| {
+        let mut remaining: Vec<u32> = operations.to_vec();
+        remaining.retain(|at| {
             let operation = &history.operations[*at as usize];
-            let tells = operation.back <= until || history.writes(operation);
-            operation.call <= until && operation.output != Output::Never && tells
+            let is_relevant = operation.return_time <= until || history.writes(operation);
+            operation.call_time <= until && operation.output != Output::Failed && is_relevant
         });
-        let size = (left.len() / 2).max(1);
-        Self { keys, left, culprit, until, size, at: 0, changed: false, asked: Vec::new() }
+        let chunk_size = (remaining.len() / 2).max(1);
+        Self {
+            keys,
+            remaining,
+            culprit,
+            until,
+            chunk_size,
+            cursor: 0,
+            changed: false,
+            candidate: Vec::new(),
+        }
     }
 
-    pub(super) fn left(&self) -> &[u32] {
-        &self.left
+    pub(super) fn remaining(&self) -> &[u32] {
+        &self.remaining
     }
 
     /// The next subset to check, or `None` at the fixed point.
-    pub(super) fn next(&mut self, history: &History) -> Option<Vec<u32>> {
+    pub(super) fn next_candidate(&mut self, history: &History) -> Option<Vec<u32>> {
         loop {
-            if self.at >= self.left.len() {
-                if self.size == 1 && !self.changed {
+            if self.cursor >= self.remaining.len() {
+                if self.chunk_size == 1 && !self.changed {
                     return None;
                 }
-                if self.size == 1 {
+                if self.chunk_size == 1 {
                     self.changed = false;
                 }
-                self.at = 0;
-                self.size = (self.size / 2).max(1);
+                self.cursor = 0;
+                self.chunk_size = (self.chunk_size / 2).max(1);
             }
-            let out = self.at..(self.at + self.size).min(self.left.len());
-            let removed: Vec<u32> = self.removable(history, out.clone());
+            let chunk = self.cursor..(self.cursor + self.chunk_size).min(self.remaining.len());
+            let removed: Vec<u32> = self.removable(history, chunk.clone());
             if removed.is_empty() {
-                self.at = out.end;
+                self.cursor = chunk.end;
                 continue;
             }
-            let mut rest = self.left.clone();
+            let mut rest = self.remaining.clone();
             rest.retain(|at| !removed.contains(at));
-            self.asked.clone_from(&rest);
+            self.candidate.clone_from(&rest);
             return Some(rest);
         }
     }
 
     /// Adopts the candidate if it is still non-linearizable.
-    pub(super) fn hear(&mut self, none: bool) {
-        if none {
-            self.left = core::mem::take(&mut self.asked);
+    pub(super) fn record_result(&mut self, violated: bool) {
+        if violated {
+            self.remaining = core::mem::take(&mut self.candidate);
             self.changed = true;
         } else {
-            self.at += self.size;
+            self.cursor += self.chunk_size;
         }
     }
 
     /// The operations in `range` that can be removed together.
-    fn removable(&self, history: &History, places: core::ops::Range<usize>) -> Vec<u32> {
-        let looks = |at: u32, into: &mut Vec<Look>| {
-            let operation = self.seen(&history.operations[at as usize]);
+    fn removable(&self, history: &History, range: core::ops::Range<usize>) -> Vec<u32> {
+        let collect_accesses = |at: u32, into: &mut Vec<TimedAccess>| {
+            let operation = self.truncate(&history.operations[at as usize]);
             let of_keys = |access: &Access| self.keys.binary_search(&access.key).is_ok();
-            let times = (operation.call, operation.back);
-            let look = |access| Look { access, call: times.0, back: times.1 };
-            into.extend(history.each(&operation).filter(of_keys).map(look));
+            let times = (operation.call_time, operation.return_time);
+            let timed = |access| TimedAccess { access, call_time: times.0, return_time: times.1 };
+            into.extend(history.accesses_of(&operation).filter(of_keys).map(timed));
         };
-        let mut staying: Vec<Look> = Vec::new();
-        for (at, operation) in self.left.iter().enumerate() {
-            if !places.contains(&at) || *operation == self.culprit {
-                looks(*operation, &mut staying);
+        let mut retained: Vec<TimedAccess> = Vec::new();
+        for (at, operation) in self.remaining.iter().enumerate() {
+            if !range.contains(&at) || *operation == self.culprit {
+                collect_accesses(*operation, &mut retained);
             }
         }
         let mut removed: Vec<u32> = Vec::new();
-        let mut tried: Vec<Look> = Vec::new();
+        let mut tried: Vec<TimedAccess> = Vec::new();
         // Iterate backwards: a retained write may depend on an earlier one. Reads are always
         // removed, so they pin nothing.
         let writes = |at: u32| {
-            let operation = self.seen(&history.operations[at as usize]);
-            history.each(&operation).any(|access| changes(&access))
+            let operation = self.truncate(&history.operations[at as usize]);
+            history.accesses_of(&operation).any(|access| may_write(&access))
         };
-        let all = places.rev().map(|at| self.left[at]).filter(|at| *at != self.culprit);
+        let all = range.rev().map(|at| self.remaining[at]).filter(|at| *at != self.culprit);
         for at in all {
             tried.clear();
-            looks(at, &mut tried);
-            let stays =
-                |write: &Look| changes(&write.access) && write.is_looked_for(&staying, history);
-            if writes(at) && tried.iter().any(stays) {
-                staying.append(&mut tried);
+            collect_accesses(at, &mut tried);
+            let is_needed = |write: &TimedAccess| {
+                may_write(&write.access) && write.may_be_observed(&retained, history)
+            };
+            if writes(at) && tried.iter().any(is_needed) {
+                retained.append(&mut tried);
             } else {
                 removed.push(at);
             }
@@ -125,37 +135,43 @@ impl Shrink {
     }
 
     /// Treats an operation that returns after `until` as open.
-    fn seen(&self, operation: &Operation) -> Operation {
+    fn truncate(&self, operation: &Operation) -> Operation {
         let mut operation = *operation;
-        if operation.back > self.until {
-            (operation.output, operation.back) = (Output::Unknown, OPEN);
+        if operation.return_time > self.until {
+            (operation.output, operation.return_time) = (Output::Unknown, OPEN);
         }
         operation
     }
 }
 
-struct Look {
+struct TimedAccess {
     access: Access,
-    call: u32,
-    back: u32,
+    call_time: u32,
+    return_time: u32,
 }
 
-impl Look {
+impl TimedAccess {
     /// Whether any of `others` prevents removing this write.
-    fn is_looked_for(&self, others: &[Self], history: &History) -> bool {
+    fn may_be_observed(&self, others: &[Self], history: &History) -> bool {
         let key = self.access.key;
         let all = || others.iter().filter(|other| other.access.key == key);
-        let later = all().filter(|other| other.call > self.back && overwrites(&other.access));
-        let mine = wrote(&self.access);
-        let again = mine.is_some()
-            && all().any(|other| other.call > self.call && wrote(&other.access) == mine);
-        let gone = later.map(|other| other.back).min().filter(|_| again).unwrap_or(OPEN);
-        all().any(|other| other.call < gone && hinders(&self.access, &other.access, history))
+        let later =
+            all().filter(|other| other.call_time > self.return_time && overwrites(&other.access));
+        let value = written_value(&self.access);
+        let rewritten = value.is_some()
+            && all().any(|other| {
+                other.call_time > self.call_time && written_value(&other.access) == value
+            });
+        let overwritten_at =
+            later.map(|other| other.return_time).min().filter(|_| rewritten).unwrap_or(OPEN);
+        all().any(|other| {
+            other.call_time < overwritten_at && may_affect(&self.access, &other.access, history)
+        })
     }
 }
 
-fn changes(access: &Access) -> bool {
-    access.input != Input::Get && !matches!(access.output, Output::Differs | Output::Found(_))
+fn may_write(access: &Access) -> bool {
+    access.input != Input::Get && !matches!(access.output, Output::Mismatch | Output::Found(_))
 }
 
 /// Whether the access definitely replaced the previous value.
@@ -165,29 +181,31 @@ fn overwrites(access: &Access) -> bool {
 }
 
 /// The resulting value, if independent of the previous one.
-fn wrote(access: &Access) -> Option<Symbol> {
+fn written_value(access: &Access) -> Option<Symbol> {
     match access.input {
-        Input::Put(value) | Input::Cas(_, value) if changes(access) => Some(value),
+        Input::Put(value) | Input::Cas(_, value) if may_write(access) => Some(value),
         Input::Delete => Some(ABSENT),
         _ => None,
     }
 }
 
 /// Whether the result of `other` may depend on `write`.
-fn hinders(write: &Access, other: &Access, history: &History) -> bool {
-    let text = |word: Symbol| history.words.text(word);
+fn may_affect(write: &Access, other: &Access, history: &History) -> bool {
+    let text = |symbol: Symbol| history.symbols.text(symbol);
     // The value that `other` read or compared with.
-    let looks = match (other.input, other.output) {
+    let observed = match (other.input, other.output) {
         (Input::Get | Input::Cas(..), Output::Found(found)) => Some(found),
         (Input::Cas(from, _), Output::Done | Output::Unknown) => Some(from),
         // Negative and versioned reads may depend on any write.
-        (_, Output::Differs) | (Input::PutAt(..), _) | (_, Output::FoundAt(..)) => return true,
+        (_, Output::Mismatch) | (Input::PutAt(..), _) | (_, Output::FoundAt(..)) => return true,
         _ => None,
     };
-    let Some(looks) = looks else { return false };
-    if let Input::Append(more) = write.input {
-        return text(looks).contains(text(more));
+    let Some(observed) = observed else { return false };
+    if let Input::Append(suffix) = write.input {
+        return text(observed).contains(text(suffix));
     }
-    let Some(wrote) = wrote(write) else { return true };
-    wrote == looks || wrote == ABSENT || looks != ABSENT && text(looks).starts_with(text(wrote))
+    let Some(written_value) = written_value(write) else { return true };
+    written_value == observed
+        || written_value == ABSENT
+        || observed != ABSENT && text(observed).starts_with(text(written_value))
 }

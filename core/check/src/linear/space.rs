@@ -4,45 +4,45 @@
 //! observed value, `MISSING` or `UNOBSERVED`. Merging all other values is exact: they match no
 //! read, and no append can change that.
 
-use crate::symbol::{ABSENT, Symbol, Symbols};
+use crate::symbol::{ABSENT, Symbol, SymbolTable};
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
-pub(super) type State = u32;
+pub(super) type StateId = u32;
 
 /// The key is absent.
-pub(super) const GONE: State = 0;
+pub(super) const MISSING: StateId = 0;
 /// The value is not a prefix of any observed value.
-pub(super) const HIDDEN: State = 1;
+pub(super) const UNOBSERVED: StateId = 1;
 
 /// Granularity of common-prefix comparisons.
-const BLOCK: usize = 16;
+const BLOCK_BYTES: usize = 16;
 
 #[derive(Clone, Debug)]
-pub(super) struct Space {
+pub(super) struct StateSpace {
     /// Sorted by text.
-    seen: Vec<Symbol>,
+    observed: Vec<Symbol>,
     /// Per state: (first observed value with the prefix, prefix length), or (version, value).
     states: Vec<(u32, u32)>,
     table: Vec<u32>,
     /// Open-addressing table of (state, suffix, result + 1).
-    steps: Vec<(u32, u32, u32)>,
-    stepped: usize,
+    append_cache: Vec<(u32, u32, u32)>,
+    append_cache_len: usize,
 }
 
-impl Space {
-    pub(super) fn new(mut seen: Vec<Symbol>, words: &Symbols) -> Self {
-        seen.sort();
-        seen.dedup();
-        seen.retain(|word| *word != ABSENT);
-        seen.sort_by(|one, two| words.text(*one).cmp(words.text(*two)));
-        let nobody = (u32::MAX, u32::MAX);
+impl StateSpace {
+    pub(super) fn new(mut observed: Vec<Symbol>, symbols: &SymbolTable) -> Self {
+        observed.sort();
+        observed.dedup();
+        observed.retain(|symbol| *symbol != ABSENT);
+        observed.sort_by(|one, two| symbols.text(*one).cmp(symbols.text(*two)));
+        let sentinel = (u32::MAX, u32::MAX);
         Self {
-            seen,
-            states: alloc::vec![nobody; 2],
+            observed,
+            states: alloc::vec![sentinel; 2],
             table: alloc::vec![0; 64],
-            steps: alloc::vec![(0, 0, 0); 64],
-            stepped: 0,
+            append_cache: alloc::vec![(0, 0, 0); 64],
+            append_cache_len: 0,
         }
     }
 
@@ -50,93 +50,108 @@ impl Space {
         self.states.len()
     }
 
-    pub(super) fn holding(&mut self, value: Symbol, words: &Symbols) -> State {
+    pub(super) fn value_state(&mut self, value: Symbol, symbols: &SymbolTable) -> StateId {
         if value == ABSENT {
-            return GONE;
+            return MISSING;
         }
-        self.beginning(0, 0, words.text(value), words)
+        self.extend_prefix(0, 0, symbols.text(value), symbols)
     }
 
-    pub(super) fn beginning_with(&mut self, text: &str, words: &Symbols) -> State {
-        self.beginning(0, 0, text, words)
+    pub(super) fn prefix_state(&mut self, text: &str, symbols: &SymbolTable) -> StateId {
+        self.extend_prefix(0, 0, text, symbols)
     }
 
     /// Returns `None` for `MISSING` and `UNOBSERVED`.
-    pub(super) fn text<'a>(&self, state: State, words: &'a Symbols) -> Option<&'a str> {
+    pub(super) fn text<'a>(&self, state: StateId, symbols: &'a SymbolTable) -> Option<&'a str> {
         let (first, len) = self.states[state as usize];
-        words.text(*self.seen.get(first as usize)?).get(..len as usize)
+        symbols.text(*self.observed.get(first as usize)?).get(..len as usize)
     }
 
     /// Each observed value without the prefix it shares with its predecessor, except for at least
     /// `overlap` bytes.
-    pub(super) fn pieces<'a>(&self, words: &'a Symbols, overlap: usize) -> Vec<&'a [u8]> {
+    pub(super) fn distinct_suffixes<'a>(
+        &self,
+        symbols: &'a SymbolTable,
+        overlap: usize,
+    ) -> Vec<&'a [u8]> {
         let mut before: &[u8] = &[];
-        let piece = |word: &Symbol| {
-            let value = words.text(*word).as_bytes();
-            let blocks = value.chunks_exact(BLOCK).zip(before.chunks_exact(BLOCK));
-            let same = BLOCK * blocks.take_while(|(one, other)| one == other).count();
+        let piece = |symbol: &Symbol| {
+            let value = symbols.text(*symbol).as_bytes();
+            let blocks = value.chunks_exact(BLOCK_BYTES).zip(before.chunks_exact(BLOCK_BYTES));
+            let same = BLOCK_BYTES * blocks.take_while(|(one, other)| one == other).count();
             before = value;
             &value[same.saturating_sub(overlap)..]
         };
-        self.seen.iter().map(piece).collect()
+        self.observed.iter().map(piece).collect()
     }
 
     /// Interns a versioned state.
-    pub(super) fn version(&mut self, version: u32, value: Symbol) -> State {
-        self.state(version, value.0)
+    pub(super) fn version(&mut self, version: u32, value: Symbol) -> StateId {
+        self.intern(version, value.0)
     }
 
     /// Valid only for states returned by `version`.
-    pub(super) fn version_of(&self, state: State) -> u32 {
+    pub(super) fn version_of(&self, state: StateId) -> u32 {
         self.states[state as usize].0
     }
 
-    pub(super) fn append(&mut self, state: State, more: Symbol, words: &Symbols) -> State {
-        if state == HIDDEN {
-            return HIDDEN;
+    pub(super) fn append(
+        &mut self,
+        state: StateId,
+        suffix: Symbol,
+        symbols: &SymbolTable,
+    ) -> StateId {
+        if state == UNOBSERVED {
+            return UNOBSERVED;
         }
-        if state == GONE {
+        if state == MISSING {
             // Even appending `ABSENT` creates the key, with an empty value.
-            return self.beginning_with(words.text(more), words);
+            return self.prefix_state(symbols.text(suffix), symbols);
         }
-        let mask = self.steps.len() - 1;
-        let mut slot = mix(u64::from(state) << 32 | u64::from(more.0)) as usize & mask;
+        let mask = self.append_cache.len() - 1;
+        let mut slot = mix(u64::from(state) << 32 | u64::from(suffix.0)) as usize & mask;
         loop {
-            match self.steps[slot] {
+            match self.append_cache[slot] {
                 (_, _, 0) => break,
-                (from, by, to) if from == state && by == more.0 => return to - 1,
+                (from, by, to) if from == state && by == suffix.0 => return to - 1,
                 _ => slot = (slot + 1) & mask,
             }
         }
         let (first, len) = self.states[state as usize];
-        let to = self.beginning(first, len, words.text(more), words);
-        self.remember(state, more.0, to);
+        let to = self.extend_prefix(first, len, symbols.text(suffix), symbols);
+        self.cache_append(state, suffix.0, to);
         to
     }
 
     /// The state for the first `len` bytes of `observed[first]` followed by `suffix`.
-    fn beginning(&mut self, first: u32, len: u32, more: &str, words: &Symbols) -> State {
-        let more = more.as_bytes();
+    fn extend_prefix(
+        &mut self,
+        first: u32,
+        len: u32,
+        suffix: &str,
+        symbols: &SymbolTable,
+    ) -> StateId {
+        let suffix = suffix.as_bytes();
         let known = len as usize;
-        let base = self.seen.get(first as usize).map_or("", |word| words.text(*word));
+        let base = self.observed.get(first as usize).map_or("", |symbol| symbols.text(*symbol));
         let prefix = base.as_bytes().get(..known).unwrap_or_default();
         // Binary search for the lower bound of the concatenation.
-        let below = |word: &Symbol| {
-            let text = words.text(*word).as_bytes();
+        let below = |symbol: &Symbol| {
+            let text = symbols.text(*symbol).as_bytes();
             match text.get(..known) {
-                Some(start) if start == prefix => text[known..] < *more,
+                Some(start) if start == prefix => text[known..] < *suffix,
                 _ => text < prefix,
             }
         };
-        let at = first as usize + self.seen[first as usize..].partition_point(below);
-        let begins = self.seen.get(at).is_some_and(|word| {
-            let text = words.text(*word).as_bytes();
-            text.starts_with(prefix) && text[known..].starts_with(more)
+        let at = first as usize + self.observed[first as usize..].partition_point(below);
+        let is_prefix = self.observed.get(at).is_some_and(|symbol| {
+            let text = symbols.text(*symbol).as_bytes();
+            text.starts_with(prefix) && text[known..].starts_with(suffix)
         });
-        if begins { self.state(at as u32, (known + more.len()) as u32) } else { HIDDEN }
+        if is_prefix { self.intern(at as u32, (known + suffix.len()) as u32) } else { UNOBSERVED }
     }
 
-    fn state(&mut self, one: u32, two: u32) -> State {
+    fn intern(&mut self, one: u32, two: u32) -> StateId {
         if self.states.len() * 2 > self.table.len() {
             let size = self.table.len() * 2;
             self.table = alloc::vec![0; size];
@@ -162,25 +177,25 @@ impl Space {
         slot
     }
 
-    fn remember(&mut self, from: u32, by: u32, to: u32) {
-        self.stepped += 1;
-        if self.stepped * 2 > self.steps.len() {
-            let larger = alloc::vec![(0, 0, 0); self.steps.len() * 2];
-            let smaller = core::mem::replace(&mut self.steps, larger);
+    fn cache_append(&mut self, from: u32, by: u32, to: u32) {
+        self.append_cache_len += 1;
+        if self.append_cache_len * 2 > self.append_cache.len() {
+            let larger = alloc::vec![(0, 0, 0); self.append_cache.len() * 2];
+            let smaller = core::mem::replace(&mut self.append_cache, larger);
             for step in smaller.into_iter().filter(|(_, _, to)| *to > 0) {
-                self.put(step);
+                self.insert_cached(step);
             }
         }
-        self.put((from, by, to + 1));
+        self.insert_cached((from, by, to + 1));
     }
 
-    fn put(&mut self, step: (u32, u32, u32)) {
-        let mask = self.steps.len() - 1;
+    fn insert_cached(&mut self, step: (u32, u32, u32)) {
+        let mask = self.append_cache.len() - 1;
         let mut slot = mix(u64::from(step.0) << 32 | u64::from(step.1)) as usize & mask;
-        while self.steps[slot].2 > 0 {
+        while self.append_cache[slot].2 > 0 {
             slot = (slot + 1) & mask;
         }
-        self.steps[slot] = step;
+        self.append_cache[slot] = step;
     }
 }
 
@@ -189,22 +204,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn states_are_beginnings_of_what_was_looked_for() {
-        let mut words = Symbols::default();
-        let [ab, abc, x, a, b, c] = ["ab", "abc", "x", "a", "b", "c"].map(|text| words.take(text));
-        let mut space = Space::new(alloc::vec![x, abc, ab, ABSENT, ab], &words);
-        let one = space.holding(a, &words);
-        assert!(one > HIDDEN, "a beginning of ab and abc");
-        assert_eq!(space.append(GONE, a, &words), one);
-        let two = space.append(one, b, &words);
-        assert_eq!(two, space.holding(ab, &words));
-        let three = space.append(two, c, &words);
-        assert_eq!(three, space.holding(abc, &words));
-        assert_eq!(space.append(one, b, &words), two, "from memory");
-        assert_eq!(space.append(one, c, &words), HIDDEN);
-        assert_eq!(space.append(three, c, &words), HIDDEN);
-        assert_eq!(space.holding(b, &words), HIDDEN);
-        assert_ne!(space.holding(x, &words), HIDDEN);
-        assert_eq!(space.holding(ABSENT, &words), GONE);
+    fn states_are_prefixes_of_observed_values() {
+        let mut symbols = SymbolTable::default();
+        let [ab, abc, x, a, b, c] =
+            ["ab", "abc", "x", "a", "b", "c"].map(|text| symbols.intern(text));
+        let mut space = StateSpace::new(alloc::vec![x, abc, ab, ABSENT, ab], &symbols);
+        let one = space.value_state(a, &symbols);
+        assert!(one > UNOBSERVED, "a beginning of ab and abc");
+        assert_eq!(space.append(MISSING, a, &symbols), one);
+        let two = space.append(one, b, &symbols);
+        assert_eq!(two, space.value_state(ab, &symbols));
+        let three = space.append(two, c, &symbols);
+        assert_eq!(three, space.value_state(abc, &symbols));
+        assert_eq!(space.append(one, b, &symbols), two, "from memory");
+        assert_eq!(space.append(one, c, &symbols), UNOBSERVED);
+        assert_eq!(space.append(three, c, &symbols), UNOBSERVED);
+        assert_eq!(space.value_state(b, &symbols), UNOBSERVED);
+        assert_ne!(space.value_state(x, &symbols), UNOBSERVED);
+        assert_eq!(space.value_state(ABSENT, &symbols), MISSING);
     }
 }

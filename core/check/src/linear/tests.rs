@@ -1,63 +1,71 @@
 //! Compares verdicts and explanations with brute force on small random histories.
 
 use super::*;
-use crate::model::play;
-use crate::{ABSENT, Operation, Symbol, Symbols};
+use crate::model::replay;
+use crate::{ABSENT, Operation, Symbol, SymbolTable};
 use shardlab_base::Rng;
 
 /// Tries every order, by the model alone.
-fn brute<M: Model>(model: &M, history: &History, until: u32) -> bool {
+fn brute_force<M: Model>(model: &M, history: &History, until: u32) -> bool {
     let mut rest: Vec<Operation> = history.operations.clone();
-    rest.retain(|operation| operation.call <= until && operation.output != Output::Never);
+    rest.retain(|operation| operation.call_time <= until && operation.output != Output::Failed);
     for operation in &mut rest {
-        if operation.back > until {
-            (operation.back, operation.output) = (OPEN, Output::Unknown);
+        if operation.return_time > until {
+            (operation.return_time, operation.output) = (OPEN, Output::Unknown);
         }
     }
-    let start = (history.start != ABSENT).then(|| history.words.text(history.start));
-    goes_on(model, &history.words, &rest, &model.start(start))
+    let start =
+        (history.initial_value != ABSENT).then(|| history.symbols.text(history.initial_value));
+    can_linearize(model, &history.symbols, &rest, &model.start(start))
 }
 
-fn goes_on<M: Model>(model: &M, words: &Symbols, rest: &[Operation], state: &M::State) -> bool {
+fn can_linearize<M: Model>(
+    model: &M,
+    symbols: &SymbolTable,
+    rest: &[Operation],
+    state: &M::State,
+) -> bool {
     if rest.iter().all(Operation::is_open) {
         return true;
     }
-    let first = rest.iter().map(|operation| operation.back).min().unwrap_or(OPEN);
-    rest.iter().enumerate().filter(|(_, next)| next.call < first).any(|(at, next)| {
-        model.step(state, next.input, next.output, words).is_some_and(|state| {
+    let first = rest.iter().map(|operation| operation.return_time).min().unwrap_or(OPEN);
+    rest.iter().enumerate().filter(|(_, next)| next.call_time < first).any(|(at, next)| {
+        model.step(state, next.input, next.output, symbols).is_some_and(|state| {
             let mut rest = rest.to_vec();
             rest.remove(at);
-            goes_on(model, words, &rest, &state)
+            can_linearize(model, symbols, &rest, &state)
         })
     })
 }
 
 /// Simulates random clients, occasionally corrupting or losing a response.
-struct Chance {
+struct HistoryGenerator {
     rng: Rng,
-    object: Object,
+    object: ModelKind,
     /// Number of distinct values; 0 makes every write unique.
     values: u64,
-    lies: u64,
-    loses: u64,
+    corrupt_percent: u64,
+    loss_percent: u64,
 }
 
-impl Chance {
+impl HistoryGenerator {
     fn history(&mut self, operations: usize, clients: u64) -> History {
         let mut history = History::default();
-        let key = history.words.take("x");
+        let key = history.symbols.intern("x");
         let texts = ["a", "b", "ab", "c", "ba"].iter().take(self.values as usize);
-        let own = ["d", "e", "f", "g", "h", "i", "j", "k"].iter().filter(|_| self.values == 0);
-        let mut fresh = own.clone().map(|text| history.words.take(text)).collect::<Vec<_>>();
-        let values: Vec<Symbol> = texts.chain(own).map(|text| history.words.take(text)).collect();
+        let unique = ["d", "e", "f", "g", "h", "i", "j", "k"].iter().filter(|_| self.values == 0);
+        let mut fresh = unique.clone().map(|text| history.symbols.intern(text)).collect::<Vec<_>>();
+        let values: Vec<Symbol> =
+            texts.chain(unique).map(|text| history.symbols.intern(text)).collect();
         for client in 0..clients {
-            let name = history.words.take(["c0", "c1", "c2", "c3", "c4", "c5"][client as usize]);
+            let name =
+                history.symbols.intern(["c0", "c1", "c2", "c3", "c4", "c5"][client as usize]);
             history.clients.push(name);
         }
         // Per client: the open operation and, once applied, its correct output.
         let mut open: Vec<Option<(usize, Option<Output>)>> = alloc::vec![None; clients as usize];
         let (mut state, mut version) = (ABSENT, 0_u32);
-        let mut moment = 0;
+        let mut time = 0;
         while history.operations.len() < operations || open.iter().any(Option::is_some) {
             let client = self.rng.below(clients) as usize;
             match open[client] {
@@ -69,17 +77,17 @@ impl Chance {
                         key,
                         input,
                         output: Output::Unknown,
-                        call: moment,
-                        back: OPEN,
-                        called: moment,
-                        returned: moment,
+                        call_time: time,
+                        return_time: OPEN,
+                        call_ref: time,
+                        return_ref: time,
                     });
-                    moment += 1;
+                    time += 1;
                 }
                 None => {}
                 Some((at, None)) => {
                     let answer = match history.operations[at].input {
-                        Input::Get if self.object == Object::Versioned => {
+                        Input::Get if self.object == ModelKind::Versioned => {
                             Output::FoundAt(version, state)
                         }
                         Input::Get => Output::Found(state),
@@ -87,10 +95,10 @@ impl Chance {
                             state = value;
                             Output::Done
                         }
-                        Input::Append(more) => {
-                            let text =
-                                [history.words.text(state), history.words.text(more)].concat();
-                            state = history.words.take(&text);
+                        Input::Append(suffix) => {
+                            let text = [history.symbols.text(state), history.symbols.text(suffix)]
+                                .concat();
+                            state = history.symbols.intern(&text);
                             Output::Done
                         }
                         Input::Delete => {
@@ -101,36 +109,40 @@ impl Chance {
                             state = to;
                             Output::Done
                         }
-                        Input::Cas(..) if self.rng.below(2) == 0 => Output::Differs,
+                        Input::Cas(..) if self.rng.below(2) == 0 => Output::Mismatch,
                         Input::Cas(..) => Output::Found(state),
                         Input::PutAt(at, value) if at == version => {
                             (state, version) = (value, version + 1);
                             Output::Done
                         }
-                        Input::PutAt(..) => Output::Differs,
-                        Input::Transaction(_) | Input::Batch(..) => Output::Never,
+                        Input::PutAt(..) => Output::Mismatch,
+                        Input::Transaction(_) | Input::Batch(..) => Output::Failed,
                     };
                     open[client] = Some((at, Some(answer)));
                 }
                 Some((at, Some(answer))) => {
                     open[client] = None;
-                    if self.rng.below(100) < self.loses {
+                    if self.rng.below(100) < self.loss_percent {
                         continue;
                     }
                     let answer = match answer {
-                        Output::Found(_) if self.rng.below(100) < self.lies => {
+                        Output::Found(_) if self.rng.below(100) < self.corrupt_percent => {
                             Output::Found(values[self.rng.below(values.len() as u64) as usize])
                         }
-                        Output::FoundAt(at, found) if self.rng.below(100) < self.lies => {
+                        Output::FoundAt(at, found)
+                            if self.rng.below(100) < self.corrupt_percent =>
+                        {
                             Output::FoundAt(at.saturating_sub(self.rng.below(2) as u32), found)
                         }
-                        Output::Differs if self.rng.below(100) < self.lies => Output::Done,
+                        Output::Mismatch if self.rng.below(100) < self.corrupt_percent => {
+                            Output::Done
+                        }
                         answer => answer,
                     };
                     let operation = &mut history.operations[at];
-                    (operation.output, operation.back) = (answer, moment);
-                    operation.returned = moment;
-                    moment += 1;
+                    (operation.output, operation.return_time) = (answer, time);
+                    operation.return_ref = time;
+                    time += 1;
                 }
             }
         }
@@ -140,245 +152,274 @@ impl Chance {
     fn input(
         &mut self,
         values: &[Symbol],
-        own: Option<Symbol>,
-        (held, version): (Symbol, u32),
+        unique: Option<Symbol>,
+        (current, version): (Symbol, u32),
     ) -> Input {
         let mut value = || values[self.rng.below(values.len() as u64) as usize];
         let (one, two) = (value(), value());
-        let write = own.unwrap_or(one);
+        let write = unique.unwrap_or(one);
         match (self.object, self.rng.below(10)) {
             (_, 0..4) => Input::Get,
-            (Object::Versioned, _) => {
+            (ModelKind::Versioned, _) => {
                 Input::PutAt((version + self.rng.below(2) as u32).saturating_sub(1), write)
             }
-            (Object::Register, _) | (_, 4 | 5) => Input::Put(write),
-            (Object::CasRegister, 6) => Input::Cas(ABSENT, write),
-            (Object::CasRegister, _) | (_, 6) => {
-                own.map_or(Input::Cas(one, two), |own| Input::Cas(held, own))
+            (ModelKind::Register, _) | (_, 4 | 5) => Input::Put(write),
+            (ModelKind::CasRegister, 6) => Input::Cas(ABSENT, write),
+            (ModelKind::CasRegister, _) | (_, 6) => {
+                unique.map_or(Input::Cas(one, two), |unique| Input::Cas(current, unique))
             }
-            (Object::Store, 7) => Input::Delete,
-            (Object::Store, _) => Input::Append(write),
+            (ModelKind::Store, 7) => Input::Delete,
+            (ModelKind::Store, _) => Input::Append(write),
         }
     }
 }
 
 /// Compares the checker with brute force. Returns the numbers of linearizable and non-linearizable
 /// histories.
-fn compare<M: Model>(model: &M, object: Object, rounds: u64) -> (u32, u32) {
+fn compare<M: Model>(model: &M, object: ModelKind, rounds: u64) -> (u32, u32) {
     compare_with(model, object, rounds, |rng| 1 + rng.below(5))
 }
 
 fn compare_with<M: Model>(
     model: &M,
-    object: Object,
+    object: ModelKind,
     rounds: u64,
     values: fn(&mut Rng) -> u64,
 ) -> (u32, u32) {
     let (mut yes, mut no) = (0, 0);
     for seed in 0..rounds {
         let mut rng = Rng::derive(seed, 77);
-        let (values, lies, loses) = (values(&mut rng), rng.below(50), rng.below(40));
+        let (values, corrupt_percent, loss_percent) =
+            (values(&mut rng), rng.below(50), rng.below(40));
         let (operations, clients) = (2 + rng.below(7) as usize, 2 + rng.below(4));
-        let mut chance = Chance { rng, object, values, lies, loses };
-        let history = Rc::new(chance.history(operations, clients));
-        let expected = brute(model, &history, OPEN);
-        let mut judgement = judged(&history, object);
-        match judgement.verdict() {
+        let mut generator = HistoryGenerator { rng, object, values, corrupt_percent, loss_percent };
+        let history = Rc::new(generator.history(operations, clients));
+        let expected = brute_force(model, &history, OPEN);
+        let mut checker = run_checker(&history, object);
+        match checker.verdict() {
             Some(Verdict::Linearizable) => {
                 assert!(expected, "seed {seed}: {history:?}");
-                certify(model, &history, &judgement.parts()[0].order, OPEN);
+                assert_linearization(model, &history, &checker.partitions()[0].order, OPEN);
                 yes += 1;
             }
-            Some(Verdict::Not) => {
+            Some(Verdict::NotLinearizable) => {
                 assert!(!expected, "seed {seed}: {history:?}");
-                check_violation(model, &history, judgement.violation().expect("explained"));
+                check_violation(model, &history, checker.violation().expect("explained"));
                 no += 1;
             }
             other => panic!("seed {seed}: {other:?}"),
         }
-        assert!(judgement.advance(1), "done stays done");
+        assert!(checker.advance(1), "done stays done");
     }
     (yes, no)
 }
 
-fn judged(history: &Rc<History>, object: Object) -> Judgement {
-    let judgement = Judgement::new(history.clone(), object, Budget::default());
-    let mut judgement = judgement.expect("operations of that object");
-    while !judgement.advance(7) {}
-    judgement
+fn run_checker(history: &Rc<History>, object: ModelKind) -> LinearizabilityChecker {
+    let checker = LinearizabilityChecker::new(history.clone(), object, Budget::default());
+    let mut checker = checker.expect("operations of that object");
+    while !checker.advance(7) {}
+    checker
 }
 
 /// Asserts that `order` is legal, respects real time and includes every completed operation.
-fn certify<M: Model>(model: &M, history: &History, order: &[u32], until: u32) {
+fn assert_linearization<M: Model>(model: &M, history: &History, order: &[u32], until: u32) {
     let mut seen = history.clone();
     for operation in &mut seen.operations {
-        if operation.back > until {
-            (operation.back, operation.output) = (OPEN, Output::Unknown);
+        if operation.return_time > until {
+            (operation.return_time, operation.output) = (OPEN, Output::Unknown);
         }
     }
-    assert!(play(model, &seen, order).is_ok(), "{order:?} of {seen:?}");
+    assert!(replay(model, &seen, order).is_ok(), "{order:?} of {seen:?}");
     let operation = |at: u32| &seen.operations[at as usize];
     for (at, later) in order.iter().enumerate() {
         for earlier in &order[..at] {
-            assert!(operation(*later).back > operation(*earlier).call, "{order:?} of {seen:?}");
+            assert!(
+                operation(*later).return_time > operation(*earlier).call_time,
+                "{order:?} of {seen:?}"
+            );
         }
     }
     for (at, operation) in (0..).zip(&seen.operations) {
-        let must = !operation.is_open() && operation.output != Output::Never;
+        let must = !operation.is_open() && operation.output != Output::Failed;
         assert!(!must || order.contains(&at), "{at} is not in {order:?} of {seen:?}");
     }
 }
 
 fn check_violation<M: Model>(model: &M, history: &History, violation: &Violation) {
     let culprit = history.operations[violation.culprit as usize];
-    assert!(!brute(model, history, culprit.back), "with the culprit there is none");
-    assert!(brute(model, history, culprit.back - 1), "before it there was one");
-    certify(model, history, &violation.order, culprit.back - 1);
+    assert!(!brute_force(model, history, culprit.return_time), "with the culprit there is none");
+    assert!(brute_force(model, history, culprit.return_time - 1), "before it there was one");
+    assert_linearization(model, history, &violation.order, culprit.return_time - 1);
     let part = |operations: &[u32]| History {
         operations: operations.iter().map(|at| history.operations[*at as usize]).collect(),
         ..history.clone()
     };
-    assert!(!brute(model, &part(&violation.smallest), culprit.back), "{violation:?} {history:?}");
-    assert!(violation.smallest.contains(&violation.culprit) && violation.is_smallest);
+    assert!(
+        !brute_force(model, &part(&violation.counterexample), culprit.return_time),
+        "{violation:?} {history:?}"
+    );
+    assert!(violation.counterexample.contains(&violation.culprit) && violation.is_minimal);
     // Minimality: every remaining read is necessary.
-    for out in &violation.smallest {
+    for out in &violation.counterexample {
         let operation = history.operations[*out as usize];
         if !history.writes(&operation) && *out != violation.culprit {
-            let mut rest = violation.smallest.clone();
+            let mut rest = violation.counterexample.clone();
             rest.retain(|at| at != out);
-            assert!(brute(model, &part(&rest), culprit.back), "{out} can be left out");
+            assert!(brute_force(model, &part(&rest), culprit.return_time), "{out} can be left out");
         }
     }
 }
 
 #[test]
-fn registers_are_judged_as_by_brute_force() {
-    let (yes, no) = compare(&Register, Object::Register, 20_000);
+fn register_matches_brute_force() {
+    let (yes, no) = compare(&Register, ModelKind::Register, 20_000);
     assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
 }
 
 #[test]
-fn compare_and_set_is_judged_as_by_brute_force() {
-    let (yes, no) = compare(&CasRegister, Object::CasRegister, 8_000);
+fn cas_register_matches_brute_force() {
+    let (yes, no) = compare(&CasRegister, ModelKind::CasRegister, 8_000);
     assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
 }
 
 #[test]
-fn a_store_is_judged_as_by_brute_force() {
-    let (yes, no) = compare(&Entry, Object::Store, 20_000);
+fn store_matches_brute_force() {
+    let (yes, no) = compare(&KvEntry, ModelKind::Store, 20_000);
     assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
 }
 
 #[test]
-fn a_versioned_store_is_judged_as_by_brute_force() {
-    let (yes, no) = compare(&VersionedEntry, Object::Versioned, 6_000);
+fn versioned_store_matches_brute_force() {
+    let (yes, no) = compare(&VersionedEntry, ModelKind::Versioned, 6_000);
     assert!(yes > 1_500 && no > 500, "{yes} {no}");
 }
 
 #[test]
-fn values_that_are_written_once_are_judged_as_by_brute_force() {
-    let (yes, no) = compare_with(&Register, Object::Register, 20_000, |_| 0);
+fn unique_values_match_brute_force() {
+    let (yes, no) = compare_with(&Register, ModelKind::Register, 20_000, |_| 0);
     assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
-    let (yes, no) = compare_with(&CasRegister, Object::CasRegister, 20_000, |_| 0);
+    let (yes, no) = compare_with(&CasRegister, ModelKind::CasRegister, 20_000, |_| 0);
     assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
-    let (yes, no) = compare_with(&Entry, Object::Store, 20_000, |_| 0);
+    let (yes, no) = compare_with(&KvEntry, ModelKind::Store, 20_000, |_| 0);
     assert!(yes > 1_500 && no > 1_000, "{yes} {no}");
 }
 
 #[test]
-fn keys_are_judged_apart() {
-    let mut chance =
-        Chance { rng: Rng::derive(3, 3), object: Object::Store, values: 3, lies: 0, loses: 5 };
-    let mut history = chance.history(60, 4);
-    let keys = ["p", "q", "r"].map(|key| history.words.take(key));
+fn keys_are_checked_independently() {
+    let mut generator = HistoryGenerator {
+        rng: Rng::derive(3, 3),
+        object: ModelKind::Store,
+        values: 3,
+        corrupt_percent: 0,
+        loss_percent: 5,
+    };
+    let mut history = generator.history(60, 4);
+    let keys = ["p", "q", "r"].map(|key| history.symbols.intern(key));
     // Add a linearizable register history on a second key.
-    let only = Chance { object: Object::Register, ..chance }.history(9, 3);
+    let only = HistoryGenerator { object: ModelKind::Register, ..generator }.history(9, 3);
     let (before, clients) = (history.operations.len() as u32, history.clients.len() as u32);
     for operation in &only.operations {
-        let word = |word: Symbol| if word == ABSENT { word } else { keys[0] };
+        let symbol = |symbol: Symbol| if symbol == ABSENT { symbol } else { keys[0] };
         let input = match operation.input {
             Input::Put(_) => Input::Put(keys[0]),
             input => input,
         };
         let output = match operation.output {
-            Output::Found(found) => Output::Found(word(found)),
+            Output::Found(found) => Output::Found(symbol(found)),
             output => output,
         };
-        let (call, back) = (operation.call + 1_000, operation.back.saturating_add(1_000));
+        let (call_time, return_time) =
+            (operation.call_time + 1_000, operation.return_time.saturating_add(1_000));
         let client = operation.client + clients;
         let key = keys[1];
-        history.operations.push(Operation { client, key, input, output, call, back, ..*operation });
+        history.operations.push(Operation {
+            client,
+            key,
+            input,
+            output,
+            call_time,
+            return_time,
+            ..*operation
+        });
     }
     let history = Rc::new(history);
-    let judgement = judged(&history, Object::Store);
-    assert_eq!(judgement.verdict(), Some(Verdict::Linearizable));
-    assert_eq!(judgement.parts().len(), 2);
-    assert!(judgement.parts()[0].operations.iter().all(|at| *at >= before));
+    let checker = run_checker(&history, ModelKind::Store);
+    assert_eq!(checker.verdict(), Some(Verdict::Linearizable));
+    assert_eq!(checker.partitions().len(), 2);
+    assert!(checker.partitions()[0].operations.iter().all(|at| *at >= before));
 }
 
 #[test]
-fn a_spent_budget_is_unknown_and_never_a_yes() {
-    let mut chance = Chance {
+fn exhausted_budget_yields_unknown() {
+    let mut generator = HistoryGenerator {
         rng: Rng::derive(9, 9),
-        object: Object::CasRegister,
+        object: ModelKind::CasRegister,
         values: 3,
-        lies: 0,
-        loses: 30,
+        corrupt_percent: 0,
+        loss_percent: 30,
     };
-    let history = Rc::new(chance.history(400, 6));
+    let history = Rc::new(generator.history(400, 6));
     for (work, memory) in [(0, 1 << 20), (100, 1 << 20), (u64::MAX, 100)] {
         let budget = Budget { work, memory };
-        let judgement = Judgement::new(history.clone(), Object::CasRegister, budget);
-        let mut judgement = judgement.expect("operations of that object");
-        while !judgement.advance(1_000) {}
-        assert_eq!(judgement.verdict(), Some(Verdict::Unknown), "{work} {memory}");
+        let checker = LinearizabilityChecker::new(history.clone(), ModelKind::CasRegister, budget);
+        let mut checker = checker.expect("operations of that object");
+        while !checker.advance(1_000) {}
+        assert_eq!(checker.verdict(), Some(Verdict::Unknown), "{work} {memory}");
     }
-    assert_eq!(judged(&history, Object::CasRegister).verdict(), Some(Verdict::Linearizable));
+    assert_eq!(
+        run_checker(&history, ModelKind::CasRegister).verdict(),
+        Some(Verdict::Linearizable)
+    );
 }
 
 #[test]
-fn what_the_object_does_not_know_is_not_judged() {
-    let mut chance =
-        Chance { rng: Rng::derive(1, 1), object: Object::Store, values: 3, lies: 0, loses: 0 };
-    let history = Rc::new(chance.history(50, 3));
-    assert!(Judgement::new(history, Object::Register, Budget::default()).is_err());
+fn rejects_unsupported_operations() {
+    let mut generator = HistoryGenerator {
+        rng: Rng::derive(1, 1),
+        object: ModelKind::Store,
+        values: 3,
+        corrupt_percent: 0,
+        loss_percent: 0,
+    };
+    let history = Rc::new(generator.history(50, 3));
+    assert!(LinearizabilityChecker::new(history, ModelKind::Register, Budget::default()).is_err());
 }
 
-fn alone(asked: &[(Input, Output)], words: Symbols) -> History {
-    let mut history = History { words, ..History::default() };
-    let key = history.words.take("x");
-    history.clients.push(history.words.take("c0"));
-    for (moment, (input, output)) in (0..).step_by(2).zip(asked) {
+fn sequential_history(ops: &[(Input, Output)], symbols: SymbolTable) -> History {
+    let mut history = History { symbols, ..History::default() };
+    let key = history.symbols.intern("x");
+    history.clients.push(history.symbols.intern("c0"));
+    for (time, (input, output)) in (0..).step_by(2).zip(ops) {
         history.operations.push(Operation {
             client: 0,
             key,
             input: *input,
             output: *output,
-            call: moment,
-            back: moment + 1,
-            called: moment,
-            returned: moment + 1,
+            call_time: time,
+            return_time: time + 1,
+            call_ref: time,
+            return_ref: time + 1,
         });
     }
     history
 }
 
 #[test]
-fn an_append_of_nothing_makes_an_empty_text() {
-    let mut words = Symbols::default();
-    let [empty, a] = ["", "a"].map(|text| words.take(text));
+fn empty_append_creates_key() {
+    let mut symbols = SymbolTable::default();
+    let [empty, a] = ["", "a"].map(|text| symbols.intern(text));
     let get = |found| (Input::Get, Output::Found(found));
-    let append = |more| (Input::Append(more), Output::Done);
-    for (asked, expected) in [
+    let append = |suffix| (Input::Append(suffix), Output::Done);
+    for (ops, expected) in [
         (alloc::vec![append(empty), get(empty)], Verdict::Linearizable),
         (alloc::vec![append(ABSENT), get(empty)], Verdict::Linearizable),
         (alloc::vec![append(ABSENT), append(a), append(empty), get(a)], Verdict::Linearizable),
-        (alloc::vec![append(empty), get(ABSENT)], Verdict::Not),
-        (alloc::vec![append(ABSENT), get(ABSENT)], Verdict::Not),
-        (alloc::vec![append(a), append(empty), get(empty)], Verdict::Not),
+        (alloc::vec![append(empty), get(ABSENT)], Verdict::NotLinearizable),
+        (alloc::vec![append(ABSENT), get(ABSENT)], Verdict::NotLinearizable),
+        (alloc::vec![append(a), append(empty), get(empty)], Verdict::NotLinearizable),
     ] {
-        let history = Rc::new(alone(&asked, words.clone()));
-        assert_eq!(brute(&Entry, &history, OPEN), expected == Verdict::Linearizable);
-        assert_eq!(judged(&history, Object::Store).verdict(), Some(expected), "{asked:?}");
+        let history = Rc::new(sequential_history(&ops, symbols.clone()));
+        assert_eq!(brute_force(&KvEntry, &history, OPEN), expected == Verdict::Linearizable);
+        assert_eq!(run_checker(&history, ModelKind::Store).verdict(), Some(expected), "{ops:?}");
     }
 }

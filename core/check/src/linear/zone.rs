@@ -6,109 +6,116 @@
 //! linearizable, and no zone may begin while a pending one must precede it.
 
 use super::key_history::KeyHistory;
-use super::space::State;
+use super::space::StateId;
 use crate::history::OPEN;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Zones {
     /// Zone index by state, or `NONE`.
-    places: Vec<u32>,
+    zone_of: Vec<u32>,
     /// (earliest return, latest call) per zone, sorted by the former.
-    spans: Vec<(u32, u32)>,
+    intervals: Vec<(u32, u32)>,
     /// Bit set of the zones that have not begun.
-    waiting: Vec<u64>,
+    pending: Vec<u64>,
 }
 
 const NONE: u32 = u32::MAX;
 
 impl Zones {
     /// Creates a zone for each required state with exactly one producer.
-    pub(super) fn new(sheet: &KeyHistory) -> Self {
-        let states = sheet.made.len();
+    pub(super) fn new(key_history: &KeyHistory) -> Self {
+        let states = key_history.producers.len();
         let mut all = alloc::vec![(OPEN, 0); states];
-        let mut see = |state: State, call: u32, back: u32| {
-            let (due, held) = &mut all[state as usize];
-            (*due, *held) = ((*due).min(back), (*held).max(call));
+        let mut include = |state: StateId, call_time: u32, return_time: u32| {
+            let (min_return, max_call) = &mut all[state as usize];
+            (*min_return, *max_call) = ((*min_return).min(return_time), (*max_call).max(call_time));
         };
-        for (row, act) in sheet.acts.iter().enumerate() {
-            let (call, back) = (sheet.rows.calls[row], sheet.rows.backs[row]);
-            for state in sheet.makes(sheet.rows.classes[row]).iter().copied().chain(act.wants()) {
-                see(state, call, back);
+        for (row, effect) in key_history.effects.iter().enumerate() {
+            let (call_time, return_time) =
+                (key_history.rows.calls[row], key_history.rows.returns[row]);
+            for state in key_history
+                .produces(key_history.rows.classes[row])
+                .iter()
+                .copied()
+                .chain(effect.required_state())
+            {
+                include(state, call_time, return_time);
             }
         }
-        for group in &sheet.rows.groups {
-            for state in sheet.makes(group.class) {
-                group.calls.iter().for_each(|call| see(*state, *call, OPEN));
+        for group in &key_history.rows.groups {
+            for state in key_history.produces(group.class) {
+                group.calls.iter().for_each(|call_time| include(*state, *call_time, OPEN));
             }
         }
-        let zones = |state: &usize| {
-            let wanted = sheet.need.get(*state).is_some_and(|need| *need > 0);
-            sheet.knows_makers
-                && wanted
-                && sheet.made[*state] == 1
-                && *state != sheet.start as usize
+        let has_zone = |state: &usize| {
+            let required =
+                key_history.consumers.get(*state).is_some_and(|consumers| *consumers > 0);
+            key_history.producers_known
+                && required
+                && key_history.producers[*state] == 1
+                && *state != key_history.start as usize
         };
         let mut sorted: Vec<(u32, u32)> =
-            (0..states).filter(zones).map(|state| (all[state].0, state as u32)).collect();
+            (0..states).filter(has_zone).map(|state| (all[state].0, state as u32)).collect();
         sorted.sort();
-        let mut places = alloc::vec![NONE; states];
-        for (place, (_, state)) in (0..).zip(&sorted) {
-            places[*state as usize] = place;
+        let mut zone_of = alloc::vec![NONE; states];
+        for (index, (_, state)) in (0..).zip(&sorted) {
+            zone_of[*state as usize] = index;
         }
-        let spans: Vec<_> = sorted.iter().map(|(_, state)| all[*state as usize]).collect();
-        let mut waiting = alloc::vec![u64::MAX; spans.len().div_ceil(64)];
-        if let Some(last) = waiting.last_mut() {
-            *last >>= (64 - spans.len() % 64) % 64;
+        let intervals: Vec<_> = sorted.iter().map(|(_, state)| all[*state as usize]).collect();
+        let mut pending = alloc::vec![u64::MAX; intervals.len().div_ceil(64)];
+        if let Some(last) = pending.last_mut() {
+            *last >>= (64 - intervals.len() % 64) % 64;
         }
-        Self { places, spans, waiting }
+        Self { zone_of, intervals, pending }
     }
 
     /// Whether two zones fit in neither order.
-    pub(super) fn contradict(&self) -> bool {
+    pub(super) fn has_conflict(&self) -> bool {
         // The two latest calls in each prefix of `intervals`.
         let (mut first, mut second) = ((0, NONE), (0, NONE));
-        let mut longest = Vec::with_capacity(self.spans.len());
-        for (place, (_, held)) in (0..).zip(&self.spans) {
-            if *held >= first.0 {
-                (first, second) = ((*held, place), first);
-            } else if *held >= second.0 {
-                second = (*held, place);
+        let mut longest = Vec::with_capacity(self.intervals.len());
+        for (index, (_, max_call)) in (0..).zip(&self.intervals) {
+            if *max_call >= first.0 {
+                (first, second) = ((*max_call, index), first);
+            } else if *max_call >= second.0 {
+                second = (*max_call, index);
             }
             longest.push((first, second));
         }
-        (0..).zip(&self.spans).any(|(place, (due, held))| {
-            let before = self.spans.partition_point(|(other, _)| other < held);
+        (0..).zip(&self.intervals).any(|(index, (min_return, max_call))| {
+            let before = self.intervals.partition_point(|(other, _)| other < max_call);
             before.checked_sub(1).is_some_and(|last| {
                 let (first, second) = longest[last];
-                let other = if first.1 == place { second } else { first };
-                other.1 != NONE && other.0 > *due
+                let other = if first.1 == index { second } else { first };
+                other.1 != NONE && other.0 > *min_return
             })
         })
     }
 
     /// Records that the state's producer was linearized (`placed`) or undone.
-    pub(super) fn begin(&mut self, state: State, placed: bool) {
-        if let Some(place) = self.places.get(state as usize).filter(|place| **place != NONE) {
-            let bit = 1 << (place % 64);
-            let word = &mut self.waiting[*place as usize / 64];
+    pub(super) fn begin(&mut self, state: StateId, placed: bool) {
+        if let Some(index) = self.zone_of.get(state as usize).filter(|index| **index != NONE) {
+            let bit = 1 << (index % 64);
+            let word = &mut self.pending[*index as usize / 64];
             *word = if placed { *word & !bit } else { *word | bit };
         }
     }
 
     /// Whether no other pending zone must start before this state's zone ends.
-    pub(super) fn may_begin(&self, state: State) -> bool {
-        let Some(place) = self.places.get(state as usize).filter(|place| **place != NONE) else {
+    pub(super) fn may_begin(&self, state: StateId) -> bool {
+        let Some(index) = self.zone_of.get(state as usize).filter(|index| **index != NONE) else {
             return true;
         };
-        let (_, held) = self.spans[*place as usize];
-        let other = self.waiting().find(|other| other != place);
-        other.is_none_or(|other| self.spans[other as usize].0 > held)
+        let (_, max_call) = self.intervals[*index as usize];
+        let other = self.pending().find(|other| other != index);
+        other.is_none_or(|other| self.intervals[other as usize].0 > max_call)
     }
 
     /// Pending zones, by earliest return.
-    fn waiting(&self) -> impl Iterator<Item = u32> {
-        (0..).zip(&self.waiting).flat_map(|(at, word)| {
+    fn pending(&self) -> impl Iterator<Item = u32> {
+        (0..).zip(&self.pending).flat_map(|(at, word)| {
             let mut rest = *word;
             core::iter::from_fn(move || {
                 let bit = (rest != 0).then(|| rest.trailing_zeros())?;
@@ -122,48 +129,48 @@ impl Zones {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Input, OPEN, Output, Record};
+    use crate::{HistoryRecorder, Input, OPEN, Output};
 
     /// Builds zones from `(verb, value)` puts and gets.
-    fn zones(asked: &[(char, &str)], at_once: bool) -> Zones {
-        let mut record = Record::new(None);
+    fn zones(ops: &[(char, &str)], concurrent: bool) -> Zones {
+        let mut record = HistoryRecorder::new(None);
         let names = ["c0", "c1", "c2", "c3", "c4"];
-        let key = record.word("x");
-        let returns = |record: &mut Record, name: &str, (verb, text): (char, &str)| {
-            let found = Output::Found(record.word(text));
+        let key = record.intern("x");
+        let returns = |record: &mut HistoryRecorder, name: &str, (verb, text): (char, &str)| {
+            let found = Output::Found(record.intern(text));
             let output = if verb == 'g' { found } else { Output::Done };
-            record.back(name, output, 0).expect("it is open");
+            record.complete(name, output, 0).expect("it is open");
         };
-        for (name, (verb, text)) in names.iter().zip(asked) {
-            let word = record.word(text);
+        for (name, (verb, text)) in names.iter().zip(ops) {
+            let word = record.intern(text);
             let input = if *verb == 'g' { Input::Get } else { Input::Put(word) };
             record.call(name, key, input, 0).expect("nothing is open");
-            if !at_once {
+            if !concurrent {
                 returns(&mut record, name, (*verb, text));
             }
         }
-        if at_once {
-            names.iter().zip(asked).for_each(|(name, it)| returns(&mut record, name, *it));
+        if concurrent {
+            names.iter().zip(ops).for_each(|(name, it)| returns(&mut record, name, *it));
         }
-        let operations: Vec<u32> = (0..asked.len() as u32).collect();
-        Zones::new(&KeyHistory::new(&record.history(), key, &operations, OPEN))
+        let operations: Vec<u32> = (0..ops.len() as u32).collect();
+        Zones::new(&KeyHistory::new(&record.into_history(), key, &operations, OPEN))
     }
 
     #[test]
-    fn a_value_that_is_read_after_another_contradicts_it() {
-        let asked = [('p', "1"), ('p', "2"), ('g', "2"), ('g', "1")];
-        assert!(zones(&asked, false).contradict());
-        assert!(!zones(&asked, true).contradict());
-        assert!(!zones(&asked[..3], false).contradict());
+    fn stale_read_is_a_zone_conflict() {
+        let ops = [('p', "1"), ('p', "2"), ('g', "2"), ('g', "1")];
+        assert!(zones(&ops, false).has_conflict());
+        assert!(!zones(&ops, true).has_conflict());
+        assert!(!zones(&ops[..3], false).has_conflict());
         let twice = [('p', "1"), ('p', "2"), ('g', "2"), ('p', "1"), ('g', "1")];
-        assert!(!zones(&twice, false).contradict(), "what two may have written can come back");
+        assert!(!zones(&twice, false).has_conflict(), "what two may have written can come back");
     }
 
     #[test]
-    fn none_begins_while_another_would_have_to_wait_too_long() {
+    fn zone_waits_for_earlier_zones() {
         let mut zones = zones(&[('p', "1"), ('g', "1"), ('p', "2"), ('g', "2")], false);
-        let state = |place: u32| zones.places.iter().position(|at| *at == place);
-        let [one, two] = [0, 1].map(|place| state(place).expect("it has one") as State);
+        let state = |index: u32| zones.zone_of.iter().position(|at| *at == index);
+        let [one, two] = [0, 1].map(|index| state(index).expect("it has one") as StateId);
         assert!(zones.may_begin(one) && !zones.may_begin(two));
         zones.begin(one, true);
         assert!(zones.may_begin(two));

@@ -1,18 +1,18 @@
 //! Converts Jepsen events (process, type, function, value) into calls and returns.
 
 use super::form::Form;
-use super::{ALL_KEYS, Format, ONE_KEY};
+use super::{ALL_KEYS, DEFAULT_KEY, Format};
 use crate::history::{Input, Output};
-use crate::record::{Misfit, Record};
+use crate::record::{HistoryError, HistoryRecorder};
 use crate::symbol::Symbol;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug)]
-pub(super) struct Event<'f> {
+pub(super) struct JepsenEvent<'f> {
     pub(super) process: &'f str,
-    pub(super) kind: Kind,
+    pub(super) kind: EventType,
     pub(super) function: Function,
     pub(super) key: Option<&'f Form<'f>>,
     pub(super) value: &'f Form<'f>,
@@ -21,7 +21,7 @@ pub(super) struct Event<'f> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum EventType {
     Invoke,
     Ok,
     Fail,
@@ -39,8 +39,8 @@ pub(super) enum Function {
     Batch,
 }
 
-impl Kind {
-    pub(super) fn of(word: &str) -> Result<Self, String> {
+impl EventType {
+    pub(super) fn parse(word: &str) -> Result<Self, String> {
         Ok(match word {
             "invoke" => Self::Invoke,
             "ok" => Self::Ok,
@@ -54,7 +54,7 @@ impl Kind {
 }
 
 impl Function {
-    pub(super) fn of(word: &str) -> Result<Self, String> {
+    pub(super) fn parse(word: &str) -> Result<Self, String> {
         Ok(match word {
             "read" | "get" | "r" => Self::Get,
             "write" | "put" | "w" => Self::Put,
@@ -70,25 +70,25 @@ impl Function {
 
 const NIL: &Form<'_> = &Form::Nil;
 
-impl<'f> Event<'f> {
+impl<'f> JepsenEvent<'f> {
     /// Returns `None` for nemesis events.
-    pub(super) fn of(form: &'f Form<'f>, format: Format) -> Result<Option<Self>, String> {
+    pub(super) fn from_form(form: &'f Form<'f>, format: Format) -> Result<Option<Self>, String> {
         if !matches!(form, Form::Map(_)) {
             return Err("this is no event: a map with process, type, f and value".to_string());
         }
-        let word = |name: &str| {
+        let field = |name: &str| {
             let found = form.get(name).and_then(Form::text);
             found.ok_or_else(|| format!("the event has no {name}"))
         };
-        let process = word("process")?;
-        let kind = word("type")?;
+        let process = field("process")?;
+        let kind = field("type")?;
         // Injected faults are not client operations.
         if process == "nemesis" {
             return Ok(None);
         }
         let function = match format {
             Format::Elle => Function::Transaction,
-            _ => Function::of(word("f")?)?,
+            _ => Function::parse(field("f")?)?,
         };
         let keyed = function != Function::Batch;
         if matches!(format, Format::PorcupineKv) && keyed && form.get("key").is_none() {
@@ -96,7 +96,7 @@ impl<'f> Event<'f> {
         }
         Ok(Some(Self {
             process,
-            kind: Kind::of(kind)?,
+            kind: EventType::parse(kind)?,
             function,
             key: form.get("key"),
             value: form.get("value").unwrap_or(NIL),
@@ -104,40 +104,41 @@ impl<'f> Event<'f> {
         }))
     }
 
-    pub(super) fn write(&self, record: &mut Record, line: u32) -> Result<(), String> {
+    pub(super) fn write(&self, recorder: &mut HistoryRecorder, line: u32) -> Result<(), String> {
         if self.function == Function::Batch {
-            return self.write_batch(record, line);
+            return self.write_batch(recorder, line);
         }
-        if self.kind == Kind::Invoke {
-            let (key, value) = self.keyed(record);
-            let input = self.input(value, record)?;
-            record.call(self.process, key, input, line).map_err(|misfit| misfit.to_string())?;
+        if self.kind == EventType::Invoke {
+            let (key, value) = self.key_and_value(recorder);
+            let input = self.input(value, recorder)?;
+            recorder.call(self.process, key, input, line).map_err(|error| error.to_string())?;
             return Ok(());
         }
-        let (_, asked) = record.asked(self.process).map_err(|misfit| misfit.to_string())?;
-        match (asked, self.function) {
+        let (_, invoked) =
+            recorder.pending_call(self.process).map_err(|error| error.to_string())?;
+        match (invoked, self.function) {
             (Input::Get, Function::Get)
             | (Input::Put(_), Function::Put)
             | (Input::Append(_), Function::Append)
             | (Input::Delete, Function::Delete)
             | (Input::Cas(..), Function::Cas)
             | (Input::Transaction(_), Function::Transaction) => {}
-            (asked, _) => {
-                return Err(format!("process {} had called {}", self.process, asked.word()));
+            (invoked, _) => {
+                return Err(format!("process {} had called {}", self.process, invoked.name()));
             }
         };
-        let (_, value) = self.keyed(record);
-        let output = self.output(value, record);
-        record.back(self.process, output, line).map_err(|misfit| misfit.to_string())?;
+        let (_, value) = self.key_and_value(recorder);
+        let output = self.output(value, recorder);
+        recorder.complete(self.process, output, line).map_err(|error| error.to_string())?;
         Ok(())
     }
 
     /// Records a batch, whose value is a list of `[function key value]`.
-    fn write_batch(&self, record: &mut Record, line: u32) -> Result<(), String> {
-        let misfit = |misfit: Misfit| misfit.to_string();
+    fn write_batch(&self, recorder: &mut HistoryRecorder, line: u32) -> Result<(), String> {
+        let to_message = |to_message: HistoryError| to_message.to_string();
         let accesses = match self.value {
             Form::List(accesses) if !accesses.is_empty() => accesses.as_slice(),
-            _ if self.kind != Kind::Invoke && self.kind != Kind::Ok => &[],
+            _ if self.kind != EventType::Invoke && self.kind != EventType::Ok => &[],
             _ => return Err("a batch is a list of operations: [[put x 1] [get y nil]]".to_string()),
         };
         let mut all = Vec::new();
@@ -149,7 +150,7 @@ impl<'f> Event<'f> {
             let [function, key, rest @ ..] = parts else {
                 return Err("in a batch stands an operation with its key: [put x 1]".to_string());
             };
-            let function = Function::of(function.text().unwrap_or_default())?;
+            let function = Function::parse(function.text().unwrap_or_default())?;
             if matches!(function, Function::Batch | Function::Transaction) {
                 return Err("a batch holds no other batch".to_string());
             }
@@ -160,55 +161,56 @@ impl<'f> Event<'f> {
                 ..*self
             });
         }
-        if self.kind == Kind::Invoke {
-            let mut asked = Vec::new();
+        if self.kind == EventType::Invoke {
+            let mut invoked = Vec::new();
             for access in &all {
-                let (key, value) = access.keyed(record);
-                asked.push((key, access.input(value, record)?));
+                let (key, value) = access.key_and_value(recorder);
+                invoked.push((key, access.input(value, recorder)?));
             }
-            record.batch(self.process, &asked, line).map_err(misfit)?;
+            recorder.call_batch(self.process, &invoked, line).map_err(to_message)?;
             return Ok(());
         }
-        let asked = record.asked_of_batch(self.process).map_err(misfit)?.to_vec();
+        let invoked = recorder.pending_batch(self.process).map_err(to_message)?.to_vec();
         // A failed batch has no effect and observes nothing.
-        if self.kind != Kind::Ok {
-            let output = if self.kind == Kind::Fail { Output::Never } else { Output::Unknown };
-            record.back(self.process, output, line).map_err(misfit)?;
+        if self.kind != EventType::Ok {
+            let output =
+                if self.kind == EventType::Fail { Output::Failed } else { Output::Unknown };
+            recorder.complete(self.process, output, line).map_err(to_message)?;
             return Ok(());
         }
         let mut outputs = Vec::new();
-        for (place, access) in all.iter().enumerate() {
-            let (key, value) = access.keyed(record);
-            if asked.get(place).is_none_or(|asked| asked.key != key) {
+        for (index, access) in all.iter().enumerate() {
+            let (key, value) = access.key_and_value(recorder);
+            if invoked.get(index).is_none_or(|invoked| invoked.key != key) {
                 return Err(format!("process {} had called another batch", self.process));
             }
-            outputs.push(access.output(value, record));
+            outputs.push(access.output(value, recorder));
         }
-        record.back_of_batch(self.process, &outputs, line).map_err(misfit)?;
+        recorder.complete_batch(self.process, &outputs, line).map_err(to_message)?;
         Ok(())
     }
 
     /// Takes the key from the `key` field, from a `[key value]` pair, or else uses the default.
-    fn keyed(&self, record: &mut Record) -> (Symbol, &'f Form<'f>) {
+    fn key_and_value(&self, recorder: &mut HistoryRecorder) -> (Symbol, &'f Form<'f>) {
         if let Some(key) = self.key {
-            return (word(key, record), self.value);
+            return (intern(key, recorder), self.value);
         }
         if let Form::List(pair) = self.value
             && let [key, value] = pair.as_slice()
             && (self.function != Function::Cas || matches!(value, Form::List(_)))
             && self.function != Function::Transaction
         {
-            return (word(key, record), value);
+            return (intern(key, recorder), value);
         }
-        let of_all = self.function == Function::Transaction;
-        (record.word(if of_all { ALL_KEYS } else { ONE_KEY }), self.value)
+        let is_transaction = self.function == Function::Transaction;
+        (recorder.intern(if is_transaction { ALL_KEYS } else { DEFAULT_KEY }), self.value)
     }
 
-    fn input(&self, value: &Form<'_>, record: &mut Record) -> Result<Input, String> {
+    fn input(&self, value: &Form<'_>, recorder: &mut HistoryRecorder) -> Result<Input, String> {
         Ok(match self.function {
             Function::Get => Input::Get,
-            Function::Put => Input::Put(word(value, record)),
-            Function::Append => Input::Append(word(value, record)),
+            Function::Put => Input::Put(intern(value, recorder)),
+            Function::Append => Input::Append(intern(value, recorder)),
             Function::Delete => Input::Delete,
             Function::Cas => {
                 let pair = match value {
@@ -218,30 +220,32 @@ impl<'f> Event<'f> {
                 let [from, to] = pair else {
                     return Err("a cas needs two values: [from to]".to_string());
                 };
-                Input::Cas(word(from, record), word(to, record))
+                Input::Cas(intern(from, recorder), intern(to, recorder))
             }
-            Function::Transaction | Function::Batch => Input::Transaction(word(value, record)),
+            Function::Transaction | Function::Batch => Input::Transaction(intern(value, recorder)),
         })
     }
 
-    fn output(&self, value: &Form<'_>, record: &mut Record) -> Output {
+    fn output(&self, value: &Form<'_>, recorder: &mut HistoryRecorder) -> Output {
         // A keyword such as `:timed-out` in place of the value marks an unknown outcome.
-        let vague =
-            matches!(value, Form::Word(word) if word.starts_with(|c: char| c.is_alphabetic()));
+        let is_error_keyword =
+            matches!(value, Form::Atom(word) if word.starts_with(|c: char| c.is_alphabetic()));
         match (self.kind, self.function) {
-            (Kind::Info | Kind::Invoke, _) => Output::Unknown,
-            (Kind::Ok, Function::Get | Function::Transaction | Function::Batch) => {
-                Output::Found(word(value, record))
+            (EventType::Info | EventType::Invoke, _) => Output::Unknown,
+            (EventType::Ok, Function::Get | Function::Transaction | Function::Batch) => {
+                Output::Found(intern(value, recorder))
             }
-            (Kind::Ok, _) => Output::Done,
-            (Kind::Fail, Function::Cas) if !self.error && !vague => Output::Differs,
-            (Kind::Fail, Function::Get) => Output::Never,
-            (Kind::Fail, _) if vague && !self.error => Output::Unknown,
-            (Kind::Fail, _) => Output::Never,
+            (EventType::Ok, _) => Output::Done,
+            (EventType::Fail, Function::Cas) if !self.error && !is_error_keyword => {
+                Output::Mismatch
+            }
+            (EventType::Fail, Function::Get) => Output::Failed,
+            (EventType::Fail, _) if is_error_keyword && !self.error => Output::Unknown,
+            (EventType::Fail, _) => Output::Failed,
         }
     }
 }
 
-fn word(form: &Form<'_>, record: &mut Record) -> Symbol {
-    form.symbol(|text| record.word(text))
+fn intern(form: &Form<'_>, recorder: &mut HistoryRecorder) -> Symbol {
+    form.symbol(|text| recorder.intern(text))
 }

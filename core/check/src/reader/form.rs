@@ -1,6 +1,6 @@
 //! A streaming EDN and JSON parser that tracks line numbers.
 
-use super::Wrong;
+use super::HistoryParseError;
 use crate::symbol::{ABSENT, Symbol};
 use alloc::borrow::Cow;
 use alloc::format;
@@ -12,7 +12,7 @@ pub(super) enum Form<'t> {
     /// `nil` or `null`.
     Nil,
     /// A number, a symbol, a keyword without its colon.
-    Word(Cow<'t, str>),
+    Atom(Cow<'t, str>),
     /// A quoted string.
     Text(Cow<'t, str>),
     /// A list or a vector.
@@ -23,20 +23,20 @@ pub(super) enum Form<'t> {
 impl Form<'_> {
     pub(super) fn text(&self) -> Option<&str> {
         match self {
-            Self::Word(text) | Self::Text(text) => Some(text),
+            Self::Atom(text) | Self::Text(text) => Some(text),
             _ => None,
         }
     }
 
     /// Interns a scalar's text, or a collection's printed form.
-    pub(super) fn symbol(&self, mut take: impl FnMut(&str) -> Symbol) -> Symbol {
+    pub(super) fn symbol(&self, mut intern: impl FnMut(&str) -> Symbol) -> Symbol {
         match self {
             Self::Nil => ABSENT,
-            Self::Word(text) | Self::Text(text) => take(text),
+            Self::Atom(text) | Self::Text(text) => intern(text),
             Self::List(_) | Self::Map(_) => {
                 let mut text = String::new();
                 self.print(&mut text);
-                take(&text)
+                intern(&text)
             }
         }
     }
@@ -58,7 +58,7 @@ impl Form<'_> {
         };
         match self {
             Self::Nil => out.push_str("null"),
-            Self::Word(text) | Self::Text(text) => out.push_str(text),
+            Self::Atom(text) | Self::Text(text) => out.push_str(text),
             Self::List(forms) => {
                 out.push('[');
                 list(out, forms);
@@ -79,20 +79,20 @@ impl Form<'_> {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Forms<'t> {
+pub(super) struct FormParser<'t> {
     text: &'t str,
-    at: usize,
+    offset: usize,
     line: u32,
     json: bool,
     /// The open bracket of an enclosing top-level list, with its line.
-    around: Vec<(char, u32)>,
+    outer_brackets: Vec<(char, u32)>,
 }
 
-const DEPTH_MAX: usize = 32;
+const MAX_DEPTH: usize = 32;
 
-impl<'t> Forms<'t> {
+impl<'t> FormParser<'t> {
     pub(super) fn new(text: &'t str, json: bool) -> Self {
-        Self { text, at: 0, line: 1, json, around: Vec::new() }
+        Self { text, offset: 0, line: 1, json, outer_brackets: Vec::new() }
     }
 
     /// The current line, 1-based.
@@ -101,58 +101,61 @@ impl<'t> Forms<'t> {
     }
 
     /// The next form and its line, descending into a top-level list.
-    pub(super) fn next(&mut self) -> Result<Option<(u32, Form<'t>)>, Wrong> {
+    pub(super) fn next(&mut self) -> Result<Option<(u32, Form<'t>)>, HistoryParseError> {
         loop {
-            self.skip();
+            self.skip_trivia();
             let line = self.line;
             let Some(first) = self.peek() else {
-                return match self.around.last() {
-                    Some((open, opened)) => Err(self.wrong(format!(
+                return match self.outer_brackets.last() {
+                    Some((open, opened)) => Err(self.error(format!(
                         "the text ends before the {open} of line {opened} is closed"
                     ))),
                     None => Ok(None),
                 };
             };
             match first {
-                '[' | '(' if self.around.is_empty() => {
-                    self.around.push((first, line));
-                    self.at += 1;
+                '[' | '(' if self.outer_brackets.is_empty() => {
+                    self.outer_brackets.push((first, line));
+                    self.offset += 1;
                 }
                 ']' | ')' => {
-                    let fits = self.around.pop().is_some_and(|(open, _)| close(open) == first);
-                    if !fits {
-                        return Err(self.wrong(format!("{first} closes nothing")));
+                    let balanced = self
+                        .outer_brackets
+                        .pop()
+                        .is_some_and(|(open, _)| closing_bracket(open) == first);
+                    if !balanced {
+                        return Err(self.error(format!("{first} closes nothing")));
                     }
-                    self.at += 1;
+                    self.offset += 1;
                 }
-                _ => return self.form(0).map(|form| Some((line, form))),
+                _ => return self.parse_form(0).map(|form| Some((line, form))),
             }
         }
     }
 
     /// The next form, treating a list as one value.
-    pub(super) fn part(&mut self) -> Result<Option<Form<'t>>, Wrong> {
-        self.skip();
-        if self.peek().is_none() { Ok(None) } else { self.form(0).map(Some) }
+    pub(super) fn next_value(&mut self) -> Result<Option<Form<'t>>, HistoryParseError> {
+        self.skip_trivia();
+        if self.peek().is_none() { Ok(None) } else { self.parse_form(0).map(Some) }
     }
 
-    fn form(&mut self, depth: usize) -> Result<Form<'t>, Wrong> {
-        if depth > DEPTH_MAX {
-            return Err(self.wrong(format!("more than {DEPTH_MAX} brackets in each other")));
+    fn parse_form(&mut self, depth: usize) -> Result<Form<'t>, HistoryParseError> {
+        if depth > MAX_DEPTH {
+            return Err(self.error(format!("more than {MAX_DEPTH} brackets in each other")));
         }
-        self.skip();
+        self.skip_trivia();
         let line = self.line;
         match self.peek() {
-            None => Err(self.wrong(String::from("the text ends in the middle"))),
-            Some('"') => self.quoted(),
+            None => Err(self.error(String::from("the text ends in the middle"))),
+            Some('"') => self.parse_string(),
             Some(open @ ('[' | '(')) => {
-                let forms = self.until(open, line, depth)?;
+                let forms = self.parse_sequence(open, line, depth)?;
                 Ok(Form::List(forms))
             }
             Some('{') => {
-                let forms = self.until('{', line, depth)?;
+                let forms = self.parse_sequence('{', line, depth)?;
                 if forms.len() % 2 != 0 {
-                    return Err(self.wrong(String::from("a name in {} has no value")));
+                    return Err(self.error(String::from("a name in {} has no value")));
                 }
                 let mut pairs = Vec::new();
                 let mut forms = forms.into_iter();
@@ -162,42 +165,50 @@ impl<'t> Forms<'t> {
                 Ok(Form::Map(pairs))
             }
             Some(found @ (']' | ')' | '}')) => {
-                Err(self.wrong(format!("{found} stands where a value should")))
+                Err(self.error(format!("{found} stands where a value should")))
             }
-            Some(_) => Ok(self.word()),
+            Some(_) => Ok(self.parse_atom()),
         }
     }
 
-    fn until(&mut self, open: char, line: u32, depth: usize) -> Result<Vec<Form<'t>>, Wrong> {
-        self.at += 1;
+    fn parse_sequence(
+        &mut self,
+        open: char,
+        line: u32,
+        depth: usize,
+    ) -> Result<Vec<Form<'t>>, HistoryParseError> {
+        self.offset += 1;
         let mut forms = Vec::new();
         loop {
-            self.skip();
+            self.skip_trivia();
             match self.peek() {
                 None => {
-                    return Err(self.wrong(format!(
+                    return Err(self.error(format!(
                         "the text ends before the {open} of line {line} is closed"
                     )));
                 }
-                Some(found) if found == close(open) => {
-                    self.at += 1;
+                Some(found) if found == closing_bracket(open) => {
+                    self.offset += 1;
                     return Ok(forms);
                 }
-                Some(_) => forms.push(self.form(depth + 1)?),
+                Some(_) => forms.push(self.parse_form(depth + 1)?),
             }
         }
     }
 
-    fn quoted(&mut self) -> Result<Form<'t>, Wrong> {
+    fn parse_string(&mut self) -> Result<Form<'t>, HistoryParseError> {
         let line = self.line;
-        self.at += 1;
+        self.offset += 1;
         let mut text = String::new();
         loop {
-            let rest = &self.text[self.at..];
+            let rest = &self.text[self.offset..];
             let Some(stop) = rest.bytes().position(|it| matches!(it, b'"' | b'\\' | b'\n')) else {
-                return Err(Wrong { line, message: String::from("a \" is never closed") });
+                return Err(HistoryParseError {
+                    line,
+                    message: String::from("a \" is never closed"),
+                });
             };
-            self.at += stop + 1;
+            self.offset += stop + 1;
             if text.is_empty() && rest.as_bytes()[stop] == b'"' {
                 return Ok(Form::Text(rest[..stop].into()));
             }
@@ -208,26 +219,26 @@ impl<'t> Forms<'t> {
                     self.line += 1;
                     text.push('\n');
                 }
-                _ => self.escape(&mut text)?,
+                _ => self.parse_escape(&mut text)?,
             }
         }
     }
 
-    fn escape(&mut self, text: &mut String) -> Result<(), Wrong> {
+    fn parse_escape(&mut self, text: &mut String) -> Result<(), HistoryParseError> {
         let Some(escaped) = self.peek() else {
-            return Err(self.wrong(String::from("a \" is never closed")));
+            return Err(self.error(String::from("a \" is never closed")));
         };
-        self.at += escaped.len_utf8();
+        self.offset += escaped.len_utf8();
         text.push(match escaped {
             'n' => '\n',
             't' => '\t',
             'r' => '\r',
             'u' => {
-                let digits = self.text.get(self.at..self.at + 4).unwrap_or_default();
+                let digits = self.text.get(self.offset..self.offset + 4).unwrap_or_default();
                 let Ok(code) = u32::from_str_radix(digits, 16) else {
-                    return Err(self.wrong(String::from("\\u needs four digits")));
+                    return Err(self.error(String::from("\\u needs four digits")));
                 };
-                self.at += 4;
+                self.offset += 4;
                 // Surrogates become U+FFFD.
                 char::from_u32(code).unwrap_or('\u{fffd}')
             }
@@ -236,9 +247,9 @@ impl<'t> Forms<'t> {
         Ok(())
     }
 
-    fn word(&mut self) -> Form<'t> {
-        let rest = &self.text[self.at..];
-        let from = self.at;
+    fn parse_atom(&mut self) -> Form<'t> {
+        let rest = &self.text[self.offset..];
+        let from = self.offset;
         while let Some(found) = self.peek() {
             let ends = match found {
                 '0'..='9' | 'a'..='z' => false,
@@ -246,20 +257,20 @@ impl<'t> Forms<'t> {
                 ':' => self.json,
                 other => other.is_whitespace(),
             };
-            if ends && self.at > from {
+            if ends && self.offset > from {
                 break;
             }
-            self.at += found.len_utf8();
+            self.offset += found.len_utf8();
         }
         let first = usize::from(rest.as_bytes().first() == Some(&b':'));
-        match &rest[first..self.at - from] {
+        match &rest[first..self.offset - from] {
             "nil" | "null" => Form::Nil,
-            word => Form::Word(word.into()),
+            word => Form::Atom(word.into()),
         }
     }
 
     /// Skips whitespace, commas, comments, EDN tags and JSON colons.
-    fn skip(&mut self) {
+    fn skip_trivia(&mut self) {
         while let Some(found) = self.peek() {
             match found {
                 '0'..='9' | '"' | '[' | ']' => return,
@@ -267,38 +278,38 @@ impl<'t> Forms<'t> {
                 ',' => {}
                 ':' if self.json => {}
                 ';' if !self.json => {
-                    let rest = &self.text[self.at..];
-                    self.at += rest.find('\n').unwrap_or(rest.len());
+                    let rest = &self.text[self.offset..];
+                    self.offset += rest.find('\n').unwrap_or(rest.len());
                     continue;
                 }
                 '#' if !self.json => {
-                    let rest = &self.text[self.at..];
+                    let rest = &self.text[self.offset..];
                     let stop = rest.find(|c: char| c.is_whitespace() || "{[(\"".contains(c));
-                    self.at += stop.unwrap_or(rest.len());
+                    self.offset += stop.unwrap_or(rest.len());
                     continue;
                 }
                 other if other.is_whitespace() => {}
                 _ => return,
             }
-            self.at += found.len_utf8();
+            self.offset += found.len_utf8();
         }
     }
 
     /// Has an ASCII fast path, because `chars()` is slow in size-optimized builds.
     #[inline(always)]
     fn peek(&self) -> Option<char> {
-        match *self.text.as_bytes().get(self.at)? {
+        match *self.text.as_bytes().get(self.offset)? {
             byte @ ..0x80 => Some(byte as char),
-            _ => self.text[self.at..].chars().next(),
+            _ => self.text[self.offset..].chars().next(),
         }
     }
 
-    fn wrong(&self, message: String) -> Wrong {
-        Wrong { line: self.line, message }
+    fn error(&self, message: String) -> HistoryParseError {
+        HistoryParseError { line: self.line, message }
     }
 }
 
-fn close(open: char) -> char {
+fn closing_bracket(open: char) -> char {
     match open {
         '[' => ']',
         '(' => ')',
@@ -310,8 +321,8 @@ fn close(open: char) -> char {
 mod tests {
     use super::*;
 
-    fn all(text: &str, json: bool) -> Result<Vec<String>, Wrong> {
-        let mut forms = Forms::new(text, json);
+    fn all(text: &str, json: bool) -> Result<Vec<String>, HistoryParseError> {
+        let mut forms = FormParser::new(text, json);
         let mut found = Vec::new();
         while let Some((line, form)) = forms.next()? {
             let mut out = format!("{line} ");
@@ -322,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn both_languages_are_read_form_by_form() {
+    fn parses_edn_and_json() {
         let edn = "({:a 1, :b nil} ; word\n #tag{:c [1 \"x \\\"y\"]}\n)";
         assert_eq!(
             all(edn, false),
@@ -336,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_torn_names_its_line() {
+    fn syntax_errors_report_line() {
         for (text, line) in [
             ("[{:a 1}\n{:b", 2),
             ("[{:a 1}\n", 2),
@@ -345,7 +356,7 @@ mod tests {
             ("{:a \"never\n\n", 1),
             ("[(]", 1),
         ] {
-            assert_eq!(all(text, false).map_err(|wrong| wrong.line), Err(line), "{text}");
+            assert_eq!(all(text, false).map_err(|error| error.line), Err(line), "{text}");
         }
         let deep = "[".repeat(100_000);
         assert!(all(&deep, true).is_err());

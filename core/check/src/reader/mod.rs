@@ -22,12 +22,12 @@ mod transactions;
 pub use transactions::transactions;
 
 use super::history::History;
-use super::linear::Object;
-use super::record::Record;
+use super::linear::ModelKind;
+use super::record::HistoryRecorder;
 use alloc::format;
 use alloc::string::String;
 use core::fmt;
-use form::Forms;
+use form::FormParser;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -44,20 +44,20 @@ pub enum Format {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wrong {
+pub struct HistoryParseError {
     /// 1-based.
     pub line: u32,
     pub message: String,
 }
 
-impl fmt::Display for Wrong {
+impl fmt::Display for HistoryParseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "line {}: {}", self.line, self.message)
     }
 }
 
 /// Used for events without a key.
-pub const ONE_KEY: &str = "register";
+pub const DEFAULT_KEY: &str = "register";
 /// Placeholder key for transactions.
 pub const ALL_KEYS: &str = "all keys";
 
@@ -71,21 +71,21 @@ impl Format {
     ];
 
     #[must_use]
-    pub fn word(self) -> &'static str {
-        Self::ALL.iter().find(|(_, format)| *format == self).map_or("", |(word, _)| word)
+    pub fn name(self) -> &'static str {
+        Self::ALL.iter().find(|(_, format)| *format == self).map_or("", |(name, _)| name)
     }
 
     #[must_use]
-    pub fn object(self) -> Object {
+    pub fn model(self) -> ModelKind {
         match self {
-            Self::Etcd | Self::KnossosCas => Object::CasRegister,
-            Self::PorcupineKv | Self::Jepsen | Self::Elle => Object::Store,
+            Self::Etcd | Self::KnossosCas => ModelKind::CasRegister,
+            Self::PorcupineKv | Self::Jepsen | Self::Elle => ModelKind::Store,
         }
     }
 
     /// Guesses the format from the first 4,000 bytes.
     #[must_use]
-    pub fn of(text: &str) -> Option<Self> {
+    pub fn detect(text: &str) -> Option<Self> {
         let head = text.get(..text.len().min(4_000)).unwrap_or_else(|| {
             let end = (0..=4_000).rev().find(|at| text.is_char_boundary(*at));
             &text[..end.unwrap_or(0)]
@@ -106,32 +106,42 @@ impl Format {
         }
     }
 
-    pub fn read(self, bytes: &[u8]) -> Result<History, Wrong> {
+    pub fn read(self, bytes: &[u8]) -> Result<History, HistoryParseError> {
         let text = core::str::from_utf8(bytes).map_err(|error| {
             let before = &bytes[..error.valid_up_to()];
             let line = before.iter().filter(|byte| **byte == b'\n').count() as u32 + 1;
-            Wrong { line, message: String::from("this is no text: bytes that are no UTF-8") }
+            HistoryParseError {
+                line,
+                message: String::from("this is no text: bytes that are no UTF-8"),
+            }
         })?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        let mut record = Record::new((self == Self::PorcupineKv).then_some(""));
+        let mut recorder = HistoryRecorder::new((self == Self::PorcupineKv).then_some(""));
         let last = match self {
-            Self::Etcd => log::read(text, &mut record)?,
-            _ => self.forms(text, &mut record)?,
+            Self::Etcd => log::read(text, &mut recorder)?,
+            _ => self.read_forms(text, &mut recorder)?,
         };
-        let history = record.history();
+        let history = recorder.into_history();
         if history.operations.is_empty() {
-            let message = format!("there is no operation of a history of {} in it", self.word());
-            return Err(Wrong { line: last, message });
+            let message = format!("there is no operation of a history of {} in it", self.name());
+            return Err(HistoryParseError { line: last, message });
         }
         Ok(history)
     }
 
-    fn forms(self, text: &str, record: &mut Record) -> Result<u32, Wrong> {
-        let mut forms = Forms::new(text, matches!(self, Self::Jepsen | Self::Elle));
+    fn read_forms(
+        self,
+        text: &str,
+        recorder: &mut HistoryRecorder,
+    ) -> Result<u32, HistoryParseError> {
+        let mut forms = FormParser::new(text, matches!(self, Self::Jepsen | Self::Elle));
         while let Some((line, form)) = forms.next()? {
-            let event = event::Event::of(&form, self).map_err(|message| Wrong { line, message })?;
+            let event = event::JepsenEvent::from_form(&form, self)
+                .map_err(|message| HistoryParseError { line, message })?;
             if let Some(event) = event {
-                event.write(record, line).map_err(|message| Wrong { line, message })?;
+                event
+                    .write(recorder, line)
+                    .map_err(|message| HistoryParseError { line, message })?;
             }
         }
         Ok(forms.line())

@@ -1,8 +1,8 @@
 //! Model test of MVCC against a plain list of all versions.
 
 use crate::{
-    Answer, Change, Engine, Failure, Filter, Key, Level, ReadOnly, Statement, Step, Timestamp,
-    TransactionId, Value,
+    Assignment, Engine, Filter, IsolationLevel, Key, ReadOnlyMode, Statement, StatementOutput,
+    StatementStatus, Timestamp, TransactionId, TxnError, Value,
 };
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -10,15 +10,21 @@ use shardlab_base::Rng;
 
 const KEYS: u64 = 200;
 
-fn naive(list: &[(Timestamp, Key, Option<Value>)], at: Timestamp, filter: Filter) -> Step {
-    let seen = list.iter().filter(|(when, key, _)| *when <= at && filter.is_about(*key));
+fn model_read(
+    list: &[(Timestamp, Key, Option<Value>)],
+    at: Timestamp,
+    filter: Filter,
+) -> StatementStatus {
+    let seen = list.iter().filter(|(when, key, _)| *when <= at && filter.covers_key(*key));
     let rows: BTreeMap<_, _> = seen.map(|(_, key, value)| (*key, *value)).collect();
     let rows = rows.into_iter().filter_map(|(key, value)| Some((key, value?)));
-    Step::Done(Answer::Rows(rows.filter(|(key, value)| filter.fits(*key, *value)).collect()))
+    StatementStatus::Done(StatementOutput::Rows(
+        rows.filter(|(key, value)| filter.matches(*key, *value)).collect(),
+    ))
 }
 
 #[test]
-fn reads_at_any_version_are_those_of_a_list_of_versions() {
+fn historical_reads_match_model() {
     let (mut collected, mut too_old, mut compared) = (0, 0, 0);
     for seed in 0..12 {
         let mut rng = Rng::derive(seed, 20);
@@ -32,16 +38,16 @@ fn reads_at_any_version_are_those_of_a_list_of_versions() {
                 engine.observe(Timestamp::at_wall(step + rng.below(20)));
             }
             let (key, value) = (rng.below(KEYS) as Key, rng.below(50) as Value);
-            let is_there = list.iter().rfind(|it| it.1 == key).is_some_and(|it| it.2.is_some());
-            let (statement, left) = match is_there {
+            let exists = list.iter().rfind(|it| it.1 == key).is_some_and(|it| it.2.is_some());
+            let (statement, new_value) = match exists {
                 false => (Statement::Insert(key, value), Some(value)),
                 true if seed > 3 && value < 10 => (Statement::Delete(Filter::Key(key)), None),
-                true => (Statement::Update(Filter::Key(key), Change::To(value)), Some(value)),
+                true => (Statement::Update(Filter::Key(key), Assignment::To(value)), Some(value)),
             };
-            let writer = engine.begin(Level::RepeatableRead);
+            let writer = engine.begin(IsolationLevel::RepeatableRead);
             assert_eq!(
                 engine.execute(writer, statement),
-                Step::Done(Answer::Changed(1)),
+                StatementStatus::Done(StatementOutput::Changed(1)),
                 "no reader blocks a writer"
             );
             let filters = [
@@ -54,28 +60,30 @@ fn reads_at_any_version_are_those_of_a_list_of_versions() {
                 let filter = filters[rng.below(4) as usize];
                 assert_eq!(
                     engine.execute(*id, Statement::Read(filter)),
-                    naive(&list, *at, filter),
+                    model_read(&list, *at, filter),
                     "{seed} {step}"
                 );
                 compared += 1;
             }
-            if rng.chance(200_000) {
+            if rng.bernoulli(200_000) {
                 engine.abort(writer);
             } else {
                 engine.commit(writer);
                 assert!(list.last().is_some_and(|last| last.0 < engine.now()));
-                list.push((engine.now(), key, left));
+                list.push((engine.now(), key, new_value));
             }
             match rng.below(8) {
-                0 => collected += engine.collect(),
+                0 => collected += engine.collect_garbage(),
                 1 | 2 if !readers.is_empty() => engine.abort(readers.remove(0).0),
                 3 | 4 => {
                     let (at, ..) = list[list.len() - 1 - rng.below(12) as usize];
-                    match engine.begin_read_only(Level::RepeatableRead, ReadOnly::AsOf(at)) {
+                    match engine
+                        .begin_read_only(IsolationLevel::RepeatableRead, ReadOnlyMode::AsOf(at))
+                    {
                         Ok(id) => readers.push((id, at)),
-                        Err(why) => {
+                        Err(failure) => {
                             assert!(
-                                why == Failure::NoSnapshot
+                                failure == TxnError::NoSnapshot
                                     && readers.iter().all(|(_, held)| at < *held)
                             );
                             too_old += 1;

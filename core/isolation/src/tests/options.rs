@@ -1,138 +1,153 @@
 //! Scripted and randomized tests of deadlock prevention, read-only transactions, hybrid timestamps
 //! and conflict reports.
 
-use super::{Done, Play, ROWS, has_order, random};
-use crate::statement::read_by;
+use super::{ROWS, Schedule, TxnHistory, has_serial_order, random_statement};
+use crate::statement::read_filter;
 use crate::{
-    Answer, Change, Deadlocks, Engine, Failure, Filter, Level, ReadOnly, Statement, Step,
-    Timestamp, TransactionId,
+    Assignment, DeadlockPolicy, Engine, Filter, IsolationLevel, ReadOnlyMode, Statement,
+    StatementOutput, StatementStatus, Timestamp, TransactionId, TxnError,
 };
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
 #[test]
-fn the_younger_transaction_gives_way() {
-    for level in [Level::LockedSerializable, Level::ReadCommitted] {
-        let told = |how, steps| Play::with(level, how, steps).told.join(" ");
+fn deadlock_prevention_aborts_younger_transaction() {
+    for level in [IsolationLevel::LockedSerializable, IsolationLevel::ReadCommitted] {
+        let outcomes =
+            |mode, steps| Schedule::run_with_policy(level, mode, steps).outcomes.join(" ");
         let (old_asks, young_asks) = ("2 u1=12; 1 u1=11; 2 c", "1 u1=11; 2 u1=12; 1 c");
-        assert_eq!(told(Deadlocks::WoundWait, old_asks), "ok ok wounded");
-        assert_eq!(told(Deadlocks::WoundWait, young_asks), "ok w ok 2:ok");
-        assert_eq!(told(Deadlocks::WaitDie, old_asks), "ok w ok 1:ok");
-        assert_eq!(told(Deadlocks::WaitDie, young_asks), "ok died ok");
+        assert_eq!(outcomes(DeadlockPolicy::WoundWait, old_asks), "ok ok wounded");
+        assert_eq!(outcomes(DeadlockPolicy::WoundWait, young_asks), "ok w ok 2:ok");
+        assert_eq!(outcomes(DeadlockPolicy::WaitDie, old_asks), "ok w ok 1:ok");
+        assert_eq!(outcomes(DeadlockPolicy::WaitDie, young_asks), "ok died ok");
     }
 }
 
 #[test]
 fn a_retry_is_as_old_as_its_first_attempt() {
     let mut engine = Engine::new(ROWS);
-    engine.handle(Deadlocks::WaitDie);
-    let [first, other, retry] = [Level::LockedSerializable; 3].map(|level| engine.begin(level));
+    engine.set_deadlock_policy(DeadlockPolicy::WaitDie);
+    let [first, other, retry] =
+        [IsolationLevel::LockedSerializable; 3].map(|level| engine.begin(level));
     engine.abort(first);
-    engine.keep_age(retry, first);
-    let write = Statement::Update(Filter::Key(1), Change::By(1));
+    engine.inherit_age(retry, first);
+    let write = Statement::Update(Filter::Key(1), Assignment::By(1));
     engine.execute(other, write);
-    assert_eq!(engine.execute(retry, write), Step::Waits(other));
+    assert_eq!(engine.execute(retry, write), StatementStatus::Blocked(other));
 }
 
 #[test]
 fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
-    let play = |steps| Play::of(Level::Serializable, steps);
-    assert_eq!(play("1 o; 1 r*; 1 r1").engine.tracked_reads(), 0);
-    assert_eq!(play("1 r*; 1 r1").engine.tracked_reads(), 2);
-    let told = |steps| play(steps).told[4..].join(" ");
-    assert_eq!(told("1 r*; 2 u2+5; 2 c; 3 o; 3 r*; 1 u1=0"), "1=10,2=25 rw");
-    assert_eq!(told("1 r*; 2 u2+5; 2 c; 3 oD; 3 r*; 1 u1=0; 1 c"), "w ok ok 3:1=0,2=25");
+    let run = |steps| Schedule::run(IsolationLevel::Serializable, steps);
+    assert_eq!(run("1 o; 1 r*; 1 r1").engine.tracked_reads(), 0);
+    assert_eq!(run("1 r*; 1 r1").engine.tracked_reads(), 2);
+    let outcomes = |steps| run(steps).outcomes[4..].join(" ");
+    assert_eq!(outcomes("1 r*; 2 u2+5; 2 c; 3 o; 3 r*; 1 u1=0"), "1=10,2=25 rw");
+    assert_eq!(outcomes("1 r*; 2 u2+5; 2 c; 3 oD; 3 r*; 1 u1=0; 1 c"), "w ok ok 3:1=0,2=25");
     // The first snapshot turns out to be safe, and is kept.
-    assert_eq!(told("1 r1; 2 u2+5; 2 c; 3 oD; 3 r*; 1 u1=0; 1 c"), "w ok ok 3:1=10,2=25");
+    assert_eq!(outcomes("1 r1; 2 u2+5; 2 c; 3 oD; 3 r*; 1 u1=0; 1 c"), "w ok ok 3:1=10,2=25");
 }
 
 #[derive(Default)]
-struct Player {
+struct TestClient {
     id: Option<TransactionId>,
-    how: Option<ReadOnly>,
-    asked: Vec<Statement>,
-    done: Done,
+    mode: Option<ReadOnlyMode>,
+    statements: Vec<Statement>,
+    history: TxnHistory,
     waits: bool,
     ended: bool,
 }
 
 /// Runs and checks four random transactions. Returns the number of conflict reports.
-fn play(level: Level, deadlocks: Deadlocks, seed: u64) -> u32 {
+fn run(level: IsolationLevel, deadlocks: DeadlockPolicy, seed: u64) -> u32 {
     let (mut rng, mut engine) = (Rng::derive(seed, 21), Engine::new(ROWS));
-    engine.handle(deadlocks);
-    engine.keep_statements();
-    let mut all: [Player; 4] = Default::default();
+    engine.set_deadlock_policy(deadlocks);
+    engine.enable_conflict_reports();
+    let mut clients: [TestClient; 4] = Default::default();
     let (mut committed, mut explained, mut times) = (Vec::new(), 0, Vec::new());
-    while all.iter().any(|it| !it.ended) {
+    while clients.iter().any(|it| !it.ended) {
         assert!(
-            all.iter().any(|it| !it.ended && !it.waits),
+            clients.iter().any(|it| !it.ended && !it.waits),
             "{level:?} {deadlocks:?} {seed}: stuck"
         );
-        let own = &mut all[rng.below(4) as usize];
-        if own.ended || own.waits {
+        let client = &mut clients[rng.below(4) as usize];
+        if client.ended || client.waits {
             continue;
         }
         if seed % 2 == 1 {
             engine.observe(Timestamp::at_wall(times.len() as u64 + rng.below(4)));
         }
         times.push(engine.now());
-        let id = *own.id.get_or_insert_with(|| {
-            let ways =
-                [ReadOnly::Now, ReadOnly::Deferrable, ReadOnly::AsOf(times[times.len() / 2])];
-            own.how = ways.get(rng.below(9) as usize).copied();
-            match own.how {
-                Some(how) => engine.begin_read_only(level, how).expect("nothing is collected"),
+        let id = *client.id.get_or_insert_with(|| {
+            let modes = [
+                ReadOnlyMode::Now,
+                ReadOnlyMode::Deferrable,
+                ReadOnlyMode::AsOf(times[times.len() / 2]),
+            ];
+            client.mode = modes.get(rng.below(9) as usize).copied();
+            match client.mode {
+                Some(mode) => engine.begin_read_only(level, mode).expect("nothing is collected"),
                 None => engine.begin(level),
             }
         });
-        own.ended = !own.asked.is_empty() && rng.chance(400_000);
-        let step = if own.ended {
+        client.ended = !client.statements.is_empty() && rng.bernoulli(400_000);
+        let step = if client.ended {
             engine.commit(id)
         } else {
-            let any = random(&mut rng);
-            let statement = own.how.and(read_by(any)).map_or(any, Statement::Read);
-            own.asked.push(statement);
+            let any = random_statement(&mut rng);
+            let statement = client.mode.and(read_filter(any)).map_or(any, Statement::Read);
+            client.statements.push(statement);
             engine.execute(id, statement)
         };
         let mut next = Some((id, step));
         while let Some((id, step)) = next {
-            let at = |id| all.iter().position(|it| it.id == Some(id)).expect("one of these");
-            let place = at(id);
-            if let Step::Failed(why) = step
-                && !matches!(why, Failure::Aborted | Failure::Exists)
+            let at = |id| clients.iter().position(|it| it.id == Some(id)).expect("one of these");
+            let index = at(id);
+            if let StatementStatus::Failed(failure) = step
+                && !matches!(failure, TxnError::Aborted | TxnError::Exists)
             {
-                assert!(why != Failure::Deadlock || deadlocks == Deadlocks::Detect);
+                assert!(failure != TxnError::Deadlock || deadlocks == DeadlockPolicy::Detect);
                 assert!(
-                    level != Level::Serializable || all[place].how != Some(ReadOnly::Deferrable)
+                    level != IsolationLevel::Serializable
+                        || clients[index].mode != Some(ReadOnlyMode::Deferrable)
                 );
-                let clash = engine.clash(id).unwrap_or_else(|| panic!("{level:?} {seed}: {why:?}"));
-                assert!(clash.other != id && all[at(clash.other)].asked.contains(&clash.theirs));
-                assert!(all[place].asked.contains(&clash.own));
-                assert_eq!(clash.cycle.len() > 1, why == Failure::Deadlock);
-                let both = [clash.own, clash.theirs];
-                let about = both
+                let report = engine
+                    .take_conflict_report(id)
+                    .unwrap_or_else(|| panic!("{level:?} {seed}: {failure:?}"));
+                assert!(
+                    report.other != id
+                        && clients[at(report.other)].statements.contains(&report.other_statement)
+                );
+                assert!(clients[index].statements.contains(&report.statement));
+                assert_eq!(report.cycle.len() > 1, failure == TxnError::Deadlock);
+                let both = [report.statement, report.other_statement];
+                let covering = both
                     .iter()
-                    .filter(|it| read_by(**it).is_some_and(|it| it.is_about(clash.key)))
+                    .filter(|it| read_filter(**it).is_some_and(|it| it.covers_key(report.key)))
                     .count();
                 // A gap lock covers keys that its statement did not ask for.
                 assert!(
-                    about == 2 || about == 1 && level.survives(),
-                    "{level:?} {seed}: {clash:?}"
+                    covering == 2 || covering == 1 && level.survives_statement_error(),
+                    "{level:?} {seed}: {report:?}"
                 );
                 explained += 1;
             }
-            let own = &mut all[place];
-            own.waits = matches!(step, Step::Waits(_));
+            let client = &mut clients[index];
+            client.waits = matches!(step, StatementStatus::Blocked(_));
             match step {
-                Step::Done(Answer::Ended(true)) => committed.push(own.done.clone()),
-                Step::Done(answer) => own.done.push((own.asked[own.asked.len() - 1], answer)),
-                Step::Waits(_) | Step::Failed(_) => {}
+                StatementStatus::Done(StatementOutput::Ended(true)) => {
+                    committed.push(client.history.clone())
+                }
+                StatementStatus::Done(answer) => {
+                    client.history.push((client.statements[client.statements.len() - 1], answer))
+                }
+                StatementStatus::Blocked(_) | StatementStatus::Failed(_) => {}
             }
-            next = engine.go_on();
+            next = engine.resume_next();
         }
     }
     assert!(
-        has_order(&mut committed, &mut Vec::new(), &engine.rows()),
+        has_serial_order(&mut committed, &mut Vec::new(), &engine.rows()),
         "{level:?} {deadlocks:?} {seed}: {committed:?}"
     );
     explained
@@ -140,18 +155,20 @@ fn play(level: Level, deadlocks: Deadlocks, seed: u64) -> u32 {
 
 #[test]
 fn every_option_keeps_serializability_and_every_abort_is_explained() {
-    let plays = shardlab_test_scale::count(300, 1_500);
+    let runs = shardlab_test_scale::count(300, 1_500);
     for level in [
-        Level::Serializable,
-        Level::LockedSerializable,
-        Level::MySqlSerializable,
-        Level::SqlServerSerializable,
-        Level::Optimistic,
-        Level::CockroachSerializable,
+        IsolationLevel::Serializable,
+        IsolationLevel::LockedSerializable,
+        IsolationLevel::MySqlSerializable,
+        IsolationLevel::SqlServerSerializable,
+        IsolationLevel::Optimistic,
+        IsolationLevel::CockroachSerializable,
     ] {
-        for deadlocks in [Deadlocks::Detect, Deadlocks::WoundWait, Deadlocks::WaitDie] {
-            let explained: u32 = (0..plays).map(|seed| play(level, deadlocks, seed)).sum();
-            assert!(u64::from(explained) > plays / 30, "{level:?} {deadlocks:?}: {explained}");
+        for deadlocks in
+            [DeadlockPolicy::Detect, DeadlockPolicy::WoundWait, DeadlockPolicy::WaitDie]
+        {
+            let explained: u32 = (0..runs).map(|seed| run(level, deadlocks, seed)).sum();
+            assert!(u64::from(explained) > runs / 30, "{level:?} {deadlocks:?}: {explained}");
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Hermitage's published results for products other than PostgreSQL.
 
-use super::Play;
-use crate::Level;
+use super::Schedule;
+use crate::IsolationLevel;
 
-fn plays(cases: &[(&str, Level, &str, &str)]) {
-    for (name, level, steps, told) in cases {
-        assert_eq!(Play::of(*level, steps).told.join(" "), *told, "{name} {level:?}");
+fn assert_schedules(cases: &[(&str, IsolationLevel, &str, &str)]) {
+    for (name, level, steps, expected) in cases {
+        assert_eq!(Schedule::run(*level, steps).outcomes.join(" "), *expected, "{name} {level:?}");
     }
 }
 
@@ -21,12 +21,12 @@ const G2_ITEM: &str = "1 r*; 2 r*; 1 u1=11; 2 u2=21; 1 c; 2 c";
 const G2: &str = "1 r%3; 2 r%3; 1 i3=30; 2 i4=42; 1 c; 2 c; 3 r%3";
 
 #[test]
-fn mysql_does_as_published() {
-    use Level::{
+fn mysql_matches_hermitage() {
+    use IsolationLevel::{
         MySqlReadCommitted as Committed, MySqlReadUncommitted as Uncommitted,
         MySqlRepeatableRead as Repeatable, MySqlSerializable as Serializable,
     };
-    plays(&[
+    assert_schedules(&[
         ("g0", Uncommitted, G0, "ok w ok ok 2:ok 1=12,2=21 ok ok 1=12,2=22"),
         ("g1a", Uncommitted, G1A, "ok 1=101,2=20 ok 1=10,2=20 ok"),
         ("g1a", Committed, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
@@ -107,13 +107,13 @@ fn mysql_does_as_published() {
 }
 
 #[test]
-fn sql_server_does_as_published() {
-    use Level::{
+fn sql_server_matches_hermitage() {
+    use IsolationLevel::{
         SqlServerReadCommitted as Committed, SqlServerReadCommittedSnapshot as Each,
         SqlServerReadUncommitted as Uncommitted, SqlServerRepeatableRead as Repeatable,
         SqlServerSerializable as Serializable, SqlServerSnapshot as Snapshot,
     };
-    plays(&[
+    assert_schedules(&[
         ("g0", Uncommitted, G0, "ok w ok ok 2:ok 1=12,2=21 ok ok 1=12,2=22"),
         ("g1a", Uncommitted, G1A, "ok 1=101,2=20 ok 1=10,2=20 ok"),
         ("g1a", Committed, "1 u1=101; 2 r*; 1 a; 2 c", "ok w ok 2:1=10,2=20 ok"),
@@ -211,9 +211,9 @@ fn sql_server_does_as_published() {
 }
 
 #[test]
-fn oracle_does_as_published() {
-    use Level::{OracleReadCommitted as Committed, OracleSerializable as Serializable};
-    plays(&[
+fn oracle_matches_hermitage() {
+    use IsolationLevel::{OracleReadCommitted as Committed, OracleSerializable as Serializable};
+    assert_schedules(&[
         ("g0", Committed, G0, "ok w ok ok 2:ok 1=11,2=21 ok ok 1=12,2=22"),
         ("g1a", Committed, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", Committed, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
@@ -253,9 +253,9 @@ fn oracle_does_as_published() {
 }
 
 #[test]
-fn tidb_does_as_published() {
-    use Level::{TiDbReadCommitted as Committed, TiDbRepeatableRead as Repeatable};
-    plays(&[
+fn tidb_matches_hermitage() {
+    use IsolationLevel::{TiDbReadCommitted as Committed, TiDbRepeatableRead as Repeatable};
+    assert_schedules(&[
         ("g1a", Committed, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", Committed, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
         ("g1c", Committed, G1C, "ok ok 2=20 1=10 ok ok"),
@@ -289,9 +289,9 @@ fn tidb_does_as_published() {
 }
 
 #[test]
-fn foundationdb_does_as_published() {
-    let level = Level::Optimistic;
-    plays(&[
+fn foundationdb_matches_hermitage() {
+    let level = IsolationLevel::Optimistic;
+    assert_schedules(&[
         ("g0", level, G0, "ok ok ok ok 1=11,2=21 ok cu 1=11,2=21"),
         ("g1a", level, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", level, G1B, "ok 1=10,2=20 ok ok 1=10,2=20 ok"),
@@ -322,12 +322,12 @@ fn foundationdb_does_as_published() {
 const PMP_WRITE: &str = "1 u*+10; 2 dv20; 1 c; 2 rv20; 2 c";
 
 #[test]
-fn cockroachdb_does_as_published() {
-    use Level::{
+fn cockroachdb_matches_hermitage() {
+    use IsolationLevel::{
         CockroachReadCommitted as Committed, CockroachRepeatableRead as Repeatable,
         CockroachSerializable as Serializable,
     };
-    plays(&[
+    assert_schedules(&[
         ("g0", Committed, G0, "ok w ok ok 2:ok 1=11,2=21 ok ok 1=12,2=22"),
         ("g1a", Committed, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", Committed, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
@@ -361,9 +361,11 @@ fn cockroachdb_does_as_published() {
 }
 
 #[test]
-fn yugabytedb_does_as_published() {
-    use Level::{YugabyteReadCommitted as Committed, YugabyteRepeatableRead as Repeatable};
-    plays(&[
+fn yugabytedb_matches_hermitage() {
+    use IsolationLevel::{
+        YugabyteReadCommitted as Committed, YugabyteRepeatableRead as Repeatable,
+    };
+    assert_schedules(&[
         ("g0", Committed, G0, "ok w ok ok 2:ok 1=11,2=21 ok ok 1=12,2=22"),
         ("g1b", Committed, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
         ("otv", Committed, OTV, "ok ok w ok 2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
@@ -379,9 +381,9 @@ fn yugabytedb_does_as_published() {
 /// Derived from the documentation, not Hermitage: reads lock, and at equal priority the requester
 /// aborts.
 #[test]
-fn serializable_reads_of_yugabytedb_lock_and_nobody_waits() {
-    let level = Level::YugabyteSerializable;
-    plays(&[
+fn yugabytedb_serializable_fails_on_conflict() {
+    let level = IsolationLevel::YugabyteSerializable;
+    assert_schedules(&[
         ("g0", level, "1 u1=11; 2 u1=12; 1 u2=21; 1 c; 2 c", "ok locked ok ok undone"),
         ("g1a", level, "1 u1=101; 2 r1; 1 a; 2 c", "ok locked ok undone"),
         ("p4", level, P4, "1=10 1=10 locked ok undone ok"),

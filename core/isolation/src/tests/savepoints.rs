@@ -1,13 +1,15 @@
 //! Savepoint rollback, lock release and serializability.
 
-use super::{LEVELS, Play, ROWS, random};
-use crate::{Answer, Engine, Level, Point, Statement, Step, TransactionId};
+use super::{LEVELS, ROWS, Schedule, random_statement};
+use crate::{
+    Engine, IsolationLevel, SavepointOp, Statement, StatementOutput, StatementStatus, TransactionId,
+};
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
 #[test]
 fn savepoints_work_as_in_postgresql() {
-    for (name, steps, told) in [
+    for (name, steps, expected) in [
         (
             "what came since is taken back",
             "1 u1=11; 1 s1; 1 u2=21; 1 b1; 1 r*; 1 c; 2 r*",
@@ -60,120 +62,136 @@ fn savepoints_work_as_in_postgresql() {
             "ok ok w exists 2:ok ok ok 1=12",
         ),
     ] {
-        assert_eq!(Play::of(Level::ReadCommitted, steps).told.join(" "), told, "{name}");
+        assert_eq!(
+            Schedule::run(IsolationLevel::ReadCommitted, steps).outcomes.join(" "),
+            expected,
+            "{name}"
+        );
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Act {
-    Do(Statement),
-    Mark(Point),
+enum Op {
+    Statement(Statement),
+    Savepoint(SavepointOp),
 }
 
-fn act(engine: &mut Engine, id: TransactionId, act: Act) -> Step {
+fn act(engine: &mut Engine, id: TransactionId, act: Op) -> StatementStatus {
     match act {
-        Act::Do(statement) => engine.execute(id, statement),
-        Act::Mark(point) => engine.mark(id, point),
+        Op::Statement(statement) => engine.execute(id, statement),
+        Op::Savepoint(point) => engine.savepoint(id, point),
     }
 }
 
-fn any(rng: &mut Rng) -> Act {
+fn random_op(rng: &mut Rng) -> Op {
     let label = rng.below(2) as u32;
     match rng.below(9) {
-        0 | 1 => Act::Mark(Point::Set(label)),
-        2 | 3 => Act::Mark(Point::Back(label)),
-        4 => Act::Mark(Point::Release(label)),
-        _ => Act::Do(random(rng)),
+        0 | 1 => Op::Savepoint(SavepointOp::Set(label)),
+        2 | 3 => Op::Savepoint(SavepointOp::RollbackTo(label)),
+        4 => Op::Savepoint(SavepointOp::Release(label)),
+        _ => Op::Statement(random_statement(rng)),
     }
 }
 
-type Done = Vec<(Act, Answer)>;
+type TxnHistory = Vec<(Op, StatementOutput)>;
 
 /// Searches for a serial order that reproduces all results and the final rows.
-fn has_order(done: &[Done], before: &mut Vec<usize>, rows: &[(i64, i64)]) -> bool {
+fn has_serial_order(
+    histories: &[TxnHistory],
+    prefix: &mut Vec<usize>,
+    rows: &[(i64, i64)],
+) -> bool {
     let mut engine = Engine::new(ROWS);
-    for at in before.iter() {
-        let id = engine.begin(Level::ReadCommitted);
-        for (what, answer) in &done[*at] {
-            if act(&mut engine, id, *what) != Step::Done(answer.clone()) {
+    for at in prefix.iter() {
+        let id = engine.begin(IsolationLevel::ReadCommitted);
+        for (op, answer) in &histories[*at] {
+            if act(&mut engine, id, *op) != StatementStatus::Done(answer.clone()) {
                 return false;
             }
         }
         engine.commit(id);
     }
-    if before.len() == done.len() {
+    if prefix.len() == histories.len() {
         return engine.rows() == rows;
     }
-    (0..done.len()).any(|at| {
-        if before.contains(&at) {
+    (0..histories.len()).any(|at| {
+        if prefix.contains(&at) {
             return false;
         }
-        before.push(at);
-        let found = has_order(done, before, rows);
-        before.pop();
+        prefix.push(at);
+        let found = has_serial_order(histories, prefix, rows);
+        prefix.pop();
         found
     })
 }
 
 /// Interleaves three transactions. Returns whether the run is serializable, and the number of
 /// savepoint rollbacks.
-fn played(level: Level, rng: &mut Rng) -> (bool, u32) {
+fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
     let mut engine = Engine::new(ROWS);
-    let all: Vec<TransactionId> = (0..3).map(|_| engine.begin(level)).collect();
-    let (mut done, mut left): (Vec<Done>, _) = (alloc::vec![Vec::new(); 3], [7; 3]);
-    let (mut waits, mut committed, mut backs): ([Option<Act>; 3], _, _) =
+    let txns: Vec<TransactionId> = (0..3).map(|_| engine.begin(level)).collect();
+    let (mut histories, mut remaining): (Vec<TxnHistory>, _) = (alloc::vec![Vec::new(); 3], [7; 3]);
+    let (mut waits, mut committed, mut rollbacks): ([Option<Op>; 3], _, _) =
         ([None; 3], Vec::new(), 0);
     loop {
-        let free: Vec<usize> = (0..3).filter(|at| left[*at] > 0 && waits[*at].is_none()).collect();
-        let Some(at) = free.get(rng.below(free.len().max(1) as u64) as usize).copied() else {
+        let runnable: Vec<usize> =
+            (0..3).filter(|at| remaining[*at] > 0 && waits[*at].is_none()).collect();
+        let Some(at) = runnable.get(rng.below(runnable.len().max(1) as u64) as usize).copied()
+        else {
             break;
         };
-        left[at] -= 1;
-        if left[at] == 0 {
-            if engine.commit(all[at]) == Step::Done(Answer::Ended(true)) {
+        remaining[at] -= 1;
+        if remaining[at] == 0 {
+            if engine.commit(txns[at]) == StatementStatus::Done(StatementOutput::Ended(true)) {
                 committed.push(at);
             }
         } else {
-            let what = any(rng);
-            match act(&mut engine, all[at], what) {
-                Step::Done(answer) => {
-                    backs += u32::from(matches!(what, Act::Mark(Point::Back(_))));
-                    done[at].push((what, answer));
+            let op = random_op(rng);
+            match act(&mut engine, txns[at], op) {
+                StatementStatus::Done(answer) => {
+                    rollbacks += u32::from(matches!(op, Op::Savepoint(SavepointOp::RollbackTo(_))));
+                    histories[at].push((op, answer));
                 }
-                Step::Waits(_) => waits[at] = Some(what),
-                Step::Failed(_) => {}
+                StatementStatus::Blocked(_) => waits[at] = Some(op),
+                StatementStatus::Failed(_) => {}
             }
         }
-        while let Some((id, step)) = engine.go_on() {
-            let at = all.iter().position(|known| *known == id).expect("one of these");
+        while let Some((id, step)) = engine.resume_next() {
+            let at = txns.iter().position(|known| *known == id).expect("one of these");
             match (step, waits[at].take()) {
-                (Step::Done(answer), Some(what)) => done[at].push((what, answer)),
-                (Step::Waits(_), what) => waits[at] = what,
+                (StatementStatus::Done(answer), Some(op)) => histories[at].push((op, answer)),
+                (StatementStatus::Blocked(_), op) => waits[at] = op,
                 _ => {}
             }
         }
     }
     assert!(waits.iter().all(Option::is_none), "{level:?}: nobody waits for ever");
-    let done: Vec<Done> = committed.into_iter().map(|at| core::mem::take(&mut done[at])).collect();
-    (has_order(&done, &mut Vec::new(), &engine.rows()), backs)
+    let histories: Vec<TxnHistory> =
+        committed.into_iter().map(|at| core::mem::take(&mut histories[at])).collect();
+    (has_serial_order(&histories, &mut Vec::new(), &engine.rows()), rollbacks)
 }
 
 #[test]
-fn transactions_that_go_back_have_an_order_where_that_is_promised() {
+fn partial_rollbacks_preserve_serializability() {
     for level in LEVELS.into_iter().chain([
-        Level::Optimistic,
-        Level::CockroachSerializable,
-        Level::LockedSerializable,
+        IsolationLevel::Optimistic,
+        IsolationLevel::CockroachSerializable,
+        IsolationLevel::LockedSerializable,
     ]) {
         let mut rng = Rng::derive(15, 50);
-        let (mut without, mut went_back) = (0, 0);
+        let (mut non_serializable, mut total_rollbacks) = (0, 0);
         for _ in 0..6_000 {
-            let (has_order, backs) = played(level, &mut rng);
-            without += u32::from(!has_order);
-            went_back += backs;
+            let (has_serial_order, rollbacks) = random_run(level, &mut rng);
+            non_serializable += u32::from(!has_serial_order);
+            total_rollbacks += rollbacks;
         }
-        let promised = !matches!(level, Level::ReadCommitted | Level::RepeatableRead);
-        assert_eq!(without == 0, promised, "{level:?}: {without} without an order");
-        assert!(went_back > 500, "{level:?}: {went_back}");
+        let serializable =
+            !matches!(level, IsolationLevel::ReadCommitted | IsolationLevel::RepeatableRead);
+        assert_eq!(
+            non_serializable == 0,
+            serializable,
+            "{level:?}: {non_serializable} without an order"
+        );
+        assert!(total_rollbacks > 500, "{level:?}: {total_rollbacks}");
     }
 }

@@ -4,14 +4,14 @@
 //! keys is in `store/mvcc`; `resume` and `unversioned` have no counterpart. TinyKV's gets and scans at a timestamp are in
 //! `store/mvcc`, too. Its lock records, their timeouts and their resolution belong to commits across shards.
 
-use super::Play;
-use crate::Level;
+use super::Schedule;
+use crate::IsolationLevel;
 
 macro_rules! scripts {
-    ($level:ident; $($name:ident: $steps:literal => $told:literal,)*) => {$(
+    ($level:ident; $($name:ident: $steps:literal => $expected:literal,)*) => {$(
         #[test]
         fn $name() {
-            assert_eq!(Play::of(Level::$level, $steps).told.join(" "), $told);
+            assert_eq!(Schedule::run(IsolationLevel::$level, $steps).outcomes.join(" "), $expected);
         }
     )*};
 }

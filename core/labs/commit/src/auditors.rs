@@ -7,138 +7,166 @@
 //! began.
 
 use super::clients::Clients;
-use super::clock::{Clock, stamp_at};
-use super::message::{Message, Note, Purpose, Timer, Txn, What};
-use super::node::Out;
-use super::snapshot::{LATEST, Query, Subtotal};
+use super::clock::{TimestampSource, timestamp_at};
+use super::message::{AttemptId, BankEvent, BankEventKind, Message, Timer, TimestampPurpose};
+use super::node::Ctx;
+use super::snapshot::{AuditRead, LATEST, Subtotal};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Span, Time};
+use shardlab_base::{Duration, NodeId, Time};
 
-const PAUSE: (u64, u64) = (5_000, 50_000);
+const AUDIT_INTERVAL_MICROS: (u64, u64) = (5_000, 50_000);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Audit {
-    pub parts: Vec<Subtotal>,
-    pub took: Span,
+pub struct AuditResult {
+    pub subtotals: Vec<Subtotal>,
+    pub latency: Duration,
 }
 
-impl Audit {
+impl AuditResult {
     #[must_use]
     pub fn sum(&self) -> i64 {
-        self.parts.iter().map(|part| part.sum).sum()
+        self.subtotals.iter().map(|subtotal| subtotal.sum).sum()
     }
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Auditor {
     /// Monotonically increasing audit number.
-    turn: u32,
+    attempt: u32,
     /// `None` while idle.
-    began: Option<Time>,
+    started_at: Option<Time>,
     /// Request and response, by shard index.
-    asked: Vec<(Query, Option<Subtotal>)>,
+    shard_reads: Vec<(AuditRead, Option<Subtotal>)>,
 }
 
 impl Clients {
     /// Runs a scripted audit on an idle auditor outside the background workload.
-    pub(super) fn audit_by_hand(&mut self, turn: Out<'_, '_>) {
-        let mut number = self.config.auditors;
-        while self.auditors.get(&number).is_some_and(|it| it.began.is_some()) {
-            number += 1;
+    pub(super) fn start_manual_audit(&mut self, ctx: Ctx<'_, '_>) {
+        let mut auditor_id = self.config.auditors;
+        while self.auditors.get(&auditor_id).is_some_and(|it| it.started_at.is_some()) {
+            auditor_id += 1;
         }
-        self.begin_audit(number, turn);
+        self.begin_audit(auditor_id, ctx);
     }
 
     /// Times out the running audit, or starts the next one.
-    pub(super) fn audit_due(&mut self, number: u32, turn: Out<'_, '_>) {
-        if let Some(open) = self.auditors.get(&number).filter(|it| it.began.is_some()) {
-            self.end_audit(Txn { client: number, turn: open.turn }, What::Unaudited, turn);
-        } else if turn.now < self.config.until {
-            self.begin_audit(number, turn);
+    pub(super) fn on_audit_timer(&mut self, auditor_id: u32, ctx: Ctx<'_, '_>) {
+        if let Some(active) = self.auditors.get(&auditor_id).filter(|it| it.started_at.is_some()) {
+            self.end_audit(
+                AttemptId { client: auditor_id, attempt: active.attempt },
+                BankEventKind::AuditFailed,
+                ctx,
+            );
+        } else if ctx.now < self.config.until {
+            self.begin_audit(auditor_id, ctx);
         }
     }
 
-    fn begin_audit(&mut self, number: u32, turn: Out<'_, '_>) {
-        let last = self.auditors.get(&number).map_or(self.first, |it| it.turn);
-        let audit = Txn { client: number, turn: last.wrapping_add(1) };
-        let auditor = Auditor { turn: audit.turn, began: Some(turn.now), asked: Vec::new() };
-        self.auditors.insert(number, auditor);
-        turn.note(Note::free(audit, What::Auditing));
-        turn.arm(Timer::Audit(number), self.config.deadline);
-        let (at, limit) = match (self.config.setting.clock, self.config.stamper) {
-            (Clock::Oracle, Some(to)) => {
-                return self.routes.send(to, Message::Stamp(audit, Purpose::Read), turn);
-            }
-            (Clock::Oracle, None) => (LATEST, 0),
-            // This clock may lag by `bound` while the writer's leads by `bound`.
-            (Clock::Hybrid(bound), _) => {
-                (stamp_at(turn.wall), stamp_at(turn.wall + bound + bound + Span(1)))
-            }
-            (Clock::CommitWait(bound), _) => (stamp_at(turn.wall + bound), 0),
-        };
-        self.read_all(audit, &[at], limit, turn);
+    fn begin_audit(&mut self, auditor_id: u32, ctx: Ctx<'_, '_>) {
+        let last = self.auditors.get(&auditor_id).map_or(self.first_attempt, |it| it.attempt);
+        let audit = AttemptId { client: auditor_id, attempt: last.wrapping_add(1) };
+        let auditor =
+            Auditor { attempt: audit.attempt, started_at: Some(ctx.now), shard_reads: Vec::new() };
+        self.auditors.insert(auditor_id, auditor);
+        ctx.trace(BankEvent::without_cost(audit, BankEventKind::AuditStarted));
+        ctx.set_timer(Timer::Audit(auditor_id), self.config.deadline);
+        let (read_ts, uncertainty_limit) =
+            match (self.config.settings.clock, self.config.timestamp_source) {
+                (TimestampSource::Oracle, Some(to)) => {
+                    return self.router.send(
+                        to,
+                        Message::GetTimestamp(audit, TimestampPurpose::Read),
+                        ctx,
+                    );
+                }
+                (TimestampSource::Oracle, None) => (LATEST, 0),
+                // This clock may lag by `bound` while the writer's leads by `bound`.
+                (TimestampSource::Hybrid(bound), _) => {
+                    (timestamp_at(ctx.wall), timestamp_at(ctx.wall + bound + bound + Duration(1)))
+                }
+                (TimestampSource::CommitWait(bound), _) => (timestamp_at(ctx.wall + bound), 0),
+            };
+        self.send_audit_reads(audit, &[read_ts], uncertainty_limit, ctx);
     }
 
-    fn open_audit(&mut self, audit: Txn) -> Option<&mut Auditor> {
+    fn active_auditor(&mut self, audit: AttemptId) -> Option<&mut Auditor> {
         self.auditors
             .get_mut(&audit.client)
-            .filter(|it| it.turn == audit.turn && it.began.is_some())
+            .filter(|it| it.attempt == audit.attempt && it.started_at.is_some())
     }
 
     /// `read_ts` holds either one timestamp for all shards or one per shard.
-    pub(super) fn audit_stamped(&mut self, audit: Txn, at: &[u64], turn: Out<'_, '_>) {
-        if self.open_audit(audit).is_some_and(|it| it.asked.is_empty()) {
-            self.read_all(audit, at, 0, turn);
+    pub(super) fn on_audit_timestamp(
+        &mut self,
+        audit: AttemptId,
+        read_ts: &[u64],
+        ctx: Ctx<'_, '_>,
+    ) {
+        if self.active_auditor(audit).is_some_and(|it| it.shard_reads.is_empty()) {
+            self.send_audit_reads(audit, read_ts, 0, ctx);
         }
     }
 
-    fn read_all(&mut self, audit: Txn, at: &[u64], limit: u64, turn: Out<'_, '_>) {
-        let mut asked = Vec::new();
-        for (shard, at) in self.config.setting.shards.iter().zip(at.iter().cycle()) {
-            let query = Query { audit, at: *at, limit };
-            self.routes.send(*shard, Message::Read(Rc::new(query)), turn);
-            asked.push((query, None));
+    fn send_audit_reads(
+        &mut self,
+        audit: AttemptId,
+        read_ts: &[u64],
+        uncertainty_limit: u64,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let mut shard_reads = Vec::new();
+        for (shard, read_ts) in self.config.settings.shards.iter().zip(read_ts.iter().cycle()) {
+            let query = AuditRead { audit, read_ts: *read_ts, uncertainty_limit };
+            self.router.send(*shard, Message::Read(Rc::new(query)), ctx);
+            shard_reads.push((query, None));
         }
-        if let Some(auditor) = self.open_audit(audit) {
-            auditor.asked = asked;
+        if let Some(auditor) = self.active_auditor(audit) {
+            auditor.shard_reads = shard_reads;
         }
     }
 
-    pub(super) fn add_up(&mut self, from: NodeId, answer: (Query, Subtotal), turn: Out<'_, '_>) {
-        let (query, found) = answer;
-        let place = self.config.setting.shards.iter().position(|shard| *shard == from);
-        let (Some(place), Some(auditor)) = (place, self.open_audit(query.audit)) else { return };
-        if let Some(asked) = auditor.asked.get_mut(place).filter(|it| it.0 == query) {
-            asked.1 = Some(found);
+    pub(super) fn on_subtotal(
+        &mut self,
+        from: NodeId,
+        response: (AuditRead, Subtotal),
+        ctx: Ctx<'_, '_>,
+    ) {
+        let (query, subtotal) = response;
+        let index = self.config.settings.shards.iter().position(|shard| *shard == from);
+        let (Some(index), Some(auditor)) = (index, self.active_auditor(query.audit)) else {
+            return;
+        };
+        if let Some(shard_reads) = auditor.shard_reads.get_mut(index).filter(|it| it.0 == query) {
+            shard_reads.1 = Some(subtotal);
         }
-        let parts: Option<Vec<Subtotal>> = auditor.asked.iter().map(|it| it.1).collect();
-        let (Some(parts), Some(began)) = (parts, auditor.began) else { return };
-        match parts.iter().map(|part| part.uncertain).max() {
+        let subtotals: Option<Vec<Subtotal>> = auditor.shard_reads.iter().map(|it| it.1).collect();
+        let (Some(subtotals), Some(started_at)) = (subtotals, auditor.started_at) else { return };
+        match subtotals.iter().map(|subtotal| subtotal.uncertain_ts).max() {
             None => {}
             Some(0) => {
-                let audit = Rc::new(Audit { parts, took: turn.now.since(began) });
-                self.end_audit(query.audit, What::Audited(audit), turn);
+                let audit = Rc::new(AuditResult { subtotals, latency: ctx.now.since(started_at) });
+                self.end_audit(query.audit, BankEventKind::AuditCompleted(audit), ctx);
             }
             Some(newest) => {
-                turn.note(Note::free(query.audit, What::Uncertain));
-                self.read_all(query.audit, &[newest], 0, turn);
+                ctx.trace(BankEvent::without_cost(query.audit, BankEventKind::AuditRestarted));
+                self.send_audit_reads(query.audit, &[newest], 0, ctx);
             }
         }
     }
 
-    pub(super) fn end_audit(&mut self, audit: Txn, what: What, turn: Out<'_, '_>) {
-        let Some(auditor) = self.open_audit(audit) else { return };
-        auditor.began = None;
-        turn.note(Note::free(audit, what));
-        turn.disarm(Timer::Audit(audit.client));
+    pub(super) fn end_audit(&mut self, audit: AttemptId, kind: BankEventKind, ctx: Ctx<'_, '_>) {
+        let Some(auditor) = self.active_auditor(audit) else { return };
+        auditor.started_at = None;
+        ctx.trace(BankEvent::without_cost(audit, kind));
+        ctx.cancel_timer(Timer::Audit(audit.client));
         if audit.client < self.config.auditors {
-            Self::pause_auditor(audit.client, turn);
+            Self::schedule_next_audit(audit.client, ctx);
         }
     }
 
-    pub(super) fn pause_auditor(number: u32, turn: Out<'_, '_>) {
-        let pause = Span(turn.rng.between(PAUSE.0, PAUSE.1));
-        turn.arm(Timer::Audit(number), pause);
+    pub(super) fn schedule_next_audit(auditor_id: u32, ctx: Ctx<'_, '_>) {
+        let pause = Duration(ctx.rng.between(AUDIT_INTERVAL_MICROS.0, AUDIT_INTERVAL_MICROS.1));
+        ctx.set_timer(Timer::Audit(auditor_id), pause);
     }
 }

@@ -1,50 +1,50 @@
 //! Builds a bank cluster (shards, coordinator, oracle and clients) from a scenario.
 
-use super::books::Books;
 use super::bugs::Bug;
 use super::clients;
-use super::clock::Clock;
-use super::escrow::STOCK;
-use super::law::Laws;
-use super::machine::Config;
-use super::measure::Measures;
-use super::order::{self, Deed};
-use super::setting::Setting;
-use super::spec::{NO_MOVES, PROTOCOLS, Protocol};
-use super::{Process, Request, Spec, words};
+use super::clock::TimestampSource;
+use super::command::{self, BankCommand};
+use super::escrow::SHARED_ACCOUNT;
+use super::invariants::BankMonitor;
+use super::machine::ProcessConfig;
+use super::metrics::BankMetrics;
+use super::settings::BankSettings;
+use super::spec::{MIGRATION_UNSUPPORTED, PROTOCOLS, Protocol};
+use super::wal::DurableState;
+use super::{Process, Request, Spec, keywords};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::number::many;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_base::text::{Chapter, Entry};
+use shardlab_base::number::pluralize;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::Site;
-use shardlab_runtime::lab::setup::{Builder, Deeds, Head, NoWay, Setup};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 
 /// The node that represents the cluster: the dedicated coordinator, or else the first shard.
 #[derive(Clone, Copy, Debug)]
-pub struct Desk(NodeId);
+pub struct EntryNode(NodeId);
 
 impl Spec {
     /// Registers the remaining replicas and returns the Raft groups; empty without replication.
-    fn enroll_replicas(
+    fn register_replicas(
         &self,
-        firsts: &[NodeId],
+        first_replicas: &[NodeId],
         builder: &mut Builder<'_, Process>,
     ) -> Vec<Vec<NodeId>> {
         let (mut groups, mut number) = (Vec::new(), self.shards);
-        for (place, first) in (0..).zip(firsts).filter(|_| self.replicas > 1) {
-            let role = if place < self.shards { Role::Storage } else { Role::Controller };
+        for (index, first) in (0..).zip(first_replicas).filter(|_| self.replicas > 1) {
+            let role = if index < self.shards { Role::Storage } else { Role::Controller };
             let mut group = Vec::from([*first]);
             for _ in 1..self.replicas {
                 number += 1;
-                group.push(builder.enroll(&format!("n{number}"), role));
+                group.push(builder.register_node(&format!("n{number}"), role));
             }
             groups.push(group);
         }
@@ -52,200 +52,215 @@ impl Spec {
     }
 
     /// Initial balances of the node at `index`. Shards have the lowest indexes.
-    fn opening(&self, place: u32, stock: i64) -> Books {
+    fn initial_state(&self, index: u32, stock: i64) -> DurableState {
         let shards = i64::from(self.shards);
         let share = match self.protocol.has_shares() {
-            true => Some(stock / shards + i64::from(i64::from(place) < stock % shards)),
-            false => (place == 0).then_some(stock),
+            true => Some(stock / shards + i64::from(i64::from(index) < stock % shards)),
+            false => (index == 0).then_some(stock),
         };
-        let own = (1..self.accounts).filter(|account| account % self.shards == place);
-        let own = own.map(|account| (account, self.balance));
-        Books::opened(share.map(|share| (STOCK, share)).into_iter().chain(own))
+        let accounts = (1..self.accounts).filter(|account| account % self.shards == index);
+        let accounts = accounts.map(|account| (account, self.balance));
+        DurableState::with_accounts(
+            share.map(|share| (SHARED_ACCOUNT, share)).into_iter().chain(accounts),
+        )
     }
 
     /// Installs all replicas in node ID order.
     fn install(
         &self,
-        firsts: &[NodeId],
-        setting: &Rc<Setting>,
+        first_replicas: &[NodeId],
+        settings: &Rc<BankSettings>,
         builder: &mut Builder<'_, Process>,
     ) {
-        let others = (0..).zip(&setting.groups);
-        let others = others.flat_map(|(place, it)| it[1..].iter().map(move |node| (place, node)));
-        for (place, node) in (0..).zip(firsts).chain(others) {
-            let books = self.opening(place, setting.stock);
+        let others = (0..).zip(&settings.groups);
+        let others = others.flat_map(|(index, it)| it[1..].iter().map(move |node| (index, node)));
+        for (index, node) in (0..).zip(first_replicas).chain(others) {
+            let state = self.initial_state(index, settings.stock);
             if self.replicas > 1 {
-                builder.install(*node, Config::Member(setting.clone(), Rc::new(books)));
+                builder.install(*node, ProcessConfig::Member(settings.clone(), Rc::new(state)));
                 builder.preload(*node, |disk| disk.log = Some(Box::default()));
             } else {
-                builder.install(*node, Config::Node(setting.clone()));
-                builder.preload(*node, |disk| disk.books = books);
+                builder.install(*node, ProcessConfig::Node(settings.clone()));
+                builder.preload(*node, |disk| disk.state = state);
             }
         }
     }
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: words::STATEMENTS,
-    options: words::OPTIONS,
-    invariants: words::LAWS,
-    duration_metrics: words::TIMES,
-    events: words::EVENTS,
-    examples: words::EXAMPLES,
-    metrics: words::METRICS,
-    suggested_expectation: words::CLAIM,
-    commands: words::ORDERS,
+    statements: keywords::STATEMENTS,
+    options: keywords::OPTIONS,
+    invariants: keywords::INVARIANTS,
+    duration_metrics: keywords::DURATION_METRICS,
+    events: keywords::EVENTS,
+    examples: keywords::EXAMPLES,
+    metrics: keywords::METRICS,
+    suggested_expectation: keywords::SUGGESTED_EXPECTATION,
+    commands: keywords::COMMANDS,
     plural: "banks",
     max_clusters: 12,
     holds_keys: false,
     has_clients: false,
-    grows: false,
+    supports_join: false,
     named_nodes: &["coordinator", "oracle", "c"],
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
-    fn elects(&self) -> bool {
+    fn has_leader(&self) -> bool {
         self.replicas > 1
     }
 
-    fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
-        self.clock != Clock::Oracle
+    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
+        self.clock != TimestampSource::Oracle
     }
 
-    fn is_busy(&self) -> bool {
+    fn has_builtin_workload(&self) -> bool {
         true
     }
 
     /// A single bank with only scripted transfers is a demonstration, not a benchmark.
-    fn is_measured(&self, is_alone: bool) -> bool {
+    fn shows_metrics_first(&self, is_alone: bool) -> bool {
         self.clients > 0 || !is_alone
     }
 
-    fn counts(&self, word: &str) -> bool {
-        words::OF_CLIENTS.contains(&word)
+    fn reports_client_metric(&self, keyword: &str) -> bool {
+        keywords::CLIENT_METRICS.contains(&keyword)
     }
 
-    fn word(&self, _: &Head) -> &'static str {
+    fn keyword(&self, _: &CommonConfig) -> &'static str {
         "transfers"
     }
 
-    fn bears(&self, _: &Head) -> Option<u32> {
+    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
     }
 }
 
 impl Setup for Spec {
-    type Built = Desk;
+    type Built = EntryNode;
     type Process = Process;
-    type Way = NoWay;
-    type Own = Deed;
+    type Mode = NoMode;
+    type Command = BankCommand;
 
-    fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
-        let (mut spec, mut head) = (Self::default(), Head::of(Strategy::Directory));
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::Directory));
         while reader.peek().is_some() {
-            spec.option(reader, &mut head)?;
+            spec.parse_option(reader, &mut common)?;
             if !reader.accept(",") {
                 break;
             }
         }
-        if let Some(why) = spec.clash(&head) {
-            return reader.refuse(String::from(why));
+        if let Some(reason) = spec.option_conflict(&common) {
+            return reader.fail(String::from(reason));
         }
-        head.nodes = spec.numbered();
-        Ok((spec, head))
+        common.nodes = spec.numbered_node_count();
+        Ok((spec, common))
     }
 
-    fn read_order(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Deed)> {
-        order::read(word, reader)
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, BankCommand)> {
+        command::parse(keyword, reader)
     }
 
-    fn obey(
-        deed: &Deed,
+    fn command_request(
+        command: &BankCommand,
         _: &mut Self::Built,
-        site: Site<'_, Process>,
+        cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        deed.request(matches!(site.config(node)?, Config::Clients(_)))
+        command.request(matches!(cluster.config(node)?, ProcessConfig::Clients(_)))
     }
 
-    fn lacks(&self, deed: &Deed) -> Option<String> {
-        let last = match deed {
-            Deed::Pay(legs)
+    fn unsupported_command(&self, command: &BankCommand) -> Option<String> {
+        let last = match command {
+            BankCommand::Pay(legs)
                 if self.protocol.has_shares()
-                    && !matches!(**legs, [from, _] if from.account == STOCK) =>
+                    && !matches!(**legs, [from, _] if from.account == SHARED_ACCOUNT) =>
             {
                 return Some(String::from(
                     "Without coordination only account 1 pays, to one other.",
                 ));
             }
-            Deed::Pay(legs) => legs.iter().map(|leg| leg.account + 1).max()?,
-            Deed::Relocate(..) if self.protocol != Protocol::TwoPhase => {
-                return Some(String::from(NO_MOVES));
+            BankCommand::Pay(legs) => legs.iter().map(|leg| leg.account + 1).max()?,
+            BankCommand::Relocate(..) if self.protocol != Protocol::TwoPhase => {
+                return Some(String::from(MIGRATION_UNSUPPORTED));
             }
-            Deed::Relocate(_, to) if u32::from(*to) >= self.shards => {
+            BankCommand::Relocate(_, to) if u32::from(*to) >= self.shards => {
                 return Some(format!("The shards are n1 to n{}.", self.shards));
             }
-            Deed::Relocate(account, _) => account + 1,
-            Deed::Resolve(_) | Deed::Audit => return None,
+            BankCommand::Relocate(account, _) => account + 1,
+            BankCommand::Resolve(_) | BankCommand::Audit => return None,
         };
-        let there = many(self.accounts as usize, "account");
-        (last > self.accounts).then(|| format!("There is no account {last}: {there} in all."))
+        let account_count = pluralize(self.accounts as usize, "account");
+        (last > self.accounts)
+            .then(|| format!("There is no account {last}: {account_count} in all."))
     }
 
-    fn harmed(counts: &mut Measures, site: &Site<'_, Process>, node: NodeId, fault: Fault) {
+    fn record_fault(
+        metrics: &mut BankMetrics,
+        cluster: &ClusterView<'_, Process>,
+        node: NodeId,
+        fault: Fault,
+    ) {
         // For a Raft group, the next leader's takeover event reports the locks instead.
-        if let (Fault::Crashed | Fault::Halted, Some(Config::Node(_)), Some(disk)) =
-            (fault, site.config(node), site.durable(node))
+        if let (Fault::Crashed | Fault::Halted, Some(ProcessConfig::Node(_)), Some(disk)) =
+            (fault, cluster.config(node), cluster.durable(node))
         {
-            let promised: Vec<_> = disk.books.promises.keys().copied().collect();
-            counts.fell(node, &promised, site.now());
+            let prepared: Vec<_> = disk.state.prepared.keys().copied().collect();
+            metrics.resync_locks(node, &prepared, cluster.now());
         }
     }
 
-    fn survey(counts: &mut Measures, laws: &Laws, site: &Site<'_, Process>) {
-        counts.survey(laws.lost(), site);
+    fn sync_metrics(
+        metrics: &mut BankMetrics,
+        monitor: &BankMonitor,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        metrics.reconcile_with_state(monitor.permanent_imbalance(), cluster);
     }
 
-    fn chapters() -> Vec<Chapter> {
-        let entries: Vec<Entry> = PROTOCOLS.iter().map(|(_, entry)| *entry).collect();
-        let mut options = words::OPTIONS.to_vec();
+    fn chapters() -> Vec<ReferenceSection> {
+        let entries: Vec<KeywordDoc> = PROTOCOLS.iter().map(|(_, entry)| *entry).collect();
+        let mut options = keywords::OPTIONS.to_vec();
         options.retain(|option| entries.iter().all(|it| it.0 != option.0));
         Vec::from([
-            Chapter::new("How money is moved across shards", &entries, |(word, _)| {
-                format!("transfers a: 3 shards, 12 accounts, 4 clients, {word}")
+            ReferenceSection::new("How money is moved across shards", &entries, |(keyword, _)| {
+                format!("transfers a: 3 shards, 12 accounts, 4 clients, {keyword}")
             }),
-            Chapter::new("Options of transfers", &options, |entry| {
-                format!("transfers {}", Chapter::example(entry))
+            ReferenceSection::new("Options of transfers", &options, |entry| {
+                format!("transfers {}", ReferenceSection::example(entry))
             }),
         ])
     }
 
-    fn leads(process: &Process) -> Option<u32> {
+    fn leader_term(process: &Process) -> Option<u32> {
         let Process::Member(member) = process else { return None };
-        member.leads.as_ref().map(|_| 1)
+        member.leader.as_ref().map(|_| 1)
     }
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> Desk {
-        let (nodes, timeout) = (self.shards, builder.cluster().head.timeout);
+    fn build(&self, builder: &mut Builder<'_, Process>) -> EntryNode {
+        let (nodes, timeout) = (self.shards, builder.cluster().common.timeout);
         let bugs = builder.bugs().collect::<Vec<Bug>>();
         let shards: Vec<NodeId> =
-            (1..=nodes).map(|at| builder.enroll(&format!("n{at}"), Role::Storage)).collect();
+            (1..=nodes).map(|at| builder.register_node(&format!("n{at}"), Role::Storage)).collect();
         let mut others = Vec::new();
-        let mut also = |is_there: bool, name: &str, builder: &mut Builder<'_, Process>| {
-            is_there.then(|| {
-                let node = builder.enroll(name, Role::Controller);
+        let mut register_if = |is_needed: bool, name: &str, builder: &mut Builder<'_, Process>| {
+            is_needed.then(|| {
+                let node = builder.register_node(name, Role::Controller);
                 others.push(node);
                 node
             })
         };
-        let coordinator = also(self.has_coordinator(), "coordinator", builder);
-        let oracle = also(self.has_oracle(), "oracle", builder);
-        let firsts: Vec<NodeId> = shards.iter().chain(&others).copied().collect();
-        let groups = self.enroll_replicas(&firsts, builder);
+        let coordinator = register_if(self.has_coordinator(), "coordinator", builder);
+        let oracle = register_if(self.has_oracle(), "oracle", builder);
+        let first_replicas: Vec<NodeId> = shards.iter().chain(&others).copied().collect();
+        let groups = self.register_replicas(&first_replicas, builder);
         let stock = self.stock.unwrap_or(self.balance);
-        let clients = builder.enroll("c", Role::Client);
-        let setting = Rc::new(Setting {
+        let clients = builder.register_node("c", Role::Client);
+        let settings = Rc::new(BankSettings {
             protocol: self.protocol,
             shards: shards.as_slice().into(),
             oracle,
@@ -258,25 +273,25 @@ impl Setup for Spec {
             timeout: timeout.0,
             bugs: bugs.into(),
         });
-        self.install(&firsts, &setting, builder);
-        let config = clients::Config {
-            setting,
-            coordinator: coordinator.or(self.at_client.then_some(clients)),
+        self.install(&first_replicas, &settings, builder);
+        let config = clients::ClientsConfig {
+            settings,
+            coordinator: coordinator.or(self.client_coordinates.then_some(clients)),
             clients: self.clients,
             movers: self.movers,
             auditors: self.auditors,
-            stamper: oracle.or(coordinator).filter(|_| self.snapshots),
-            from_stock: self.stock.is_some() || self.protocol.has_shares(),
+            timestamp_source: oracle.or(coordinator).filter(|_| self.snapshots),
+            debit_shared_account: self.stock.is_some() || self.protocol.has_shares(),
             accounts: self.accounts,
-            across: self.across,
+            shards_per_txn: self.shards_per_txn,
             deadline: timeout.1,
             until: self.until,
         };
-        builder.install(clients, Config::Clients(Rc::new(config)));
-        Desk(coordinator.unwrap_or(shards[0]))
+        builder.install(clients, ProcessConfig::Clients(Rc::new(config)));
+        EntryNode(coordinator.unwrap_or(shards[0]))
     }
 
-    fn desk(built: &Desk) -> NodeId {
-        built.0
+    fn coordinator(entry_node: &EntryNode) -> NodeId {
+        entry_node.0
     }
 }

@@ -5,139 +5,162 @@
 //! outcome. This is a read result, not a vote, and needs no sync: replaying the same order after a
 //! crash reproduces it.
 
-use super::books::{Kept, Promise};
-use super::message::{End, Message, Timer, Transfer, Txn, What};
-use super::node::{Node, Out};
-use super::sequencer::Ordered;
+use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
+use super::node::{BankNode, Ctx};
+use super::sequencer::SequencedTransfer;
+use super::wal::{PreparedTxn, WalRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-impl Node {
+impl BankNode {
     /// Debited shards whose read result has not arrived.
-    fn unread(&self, transfer: &Transfer) -> Vec<NodeId> {
-        let mut shards = self.setting.payers(&transfer.legs);
-        let heard = self.covered.get(&transfer.txn);
-        shards.retain(|shard| heard.is_none_or(|heard| !heard.contains_key(shard)));
+    fn missing_reads(&self, transfer: &Transfer) -> Vec<NodeId> {
+        let mut shards = self.settings.payers(&transfer.legs);
+        let results = self.read_results.get(&transfer.txn);
+        shards.retain(|shard| results.is_none_or(|results| !results.contains_key(shard)));
         shards
     }
 
     /// Whether the transfer commits; `None` while reads are missing. Assumes that `this_node` has
     /// sufficient funds.
-    fn outcome(&self, transfer: &Transfer, own: NodeId) -> Option<bool> {
-        if self.covered.get(&transfer.txn).is_some_and(|heard| heard.values().any(|it| !it)) {
+    fn calvin_outcome(&self, transfer: &Transfer, this_node: NodeId) -> Option<bool> {
+        if self
+            .read_results
+            .get(&transfer.txn)
+            .is_some_and(|results| results.values().any(|it| !it))
+        {
             return Some(false);
         }
-        self.unread(transfer).iter().all(|shard| *shard == own).then_some(true)
+        self.missing_reads(transfer).iter().all(|shard| *shard == this_node).then_some(true)
     }
 
     /// Accepts a transfer from the sequencer, tolerating duplicates and reordering.
-    pub(super) fn enqueue(&mut self, ordered: Rc<Ordered>, turn: Out<'_, '_>) {
-        let txn = ordered.transfer.txn;
-        if let Some(outcome) = self.books.outcomes.get(&txn).copied() {
-            turn.fence();
-            return self.send(ordered.sequencer, Message::Done(txn, outcome.is_some()), turn);
+    pub(super) fn enqueue(&mut self, sequenced: Rc<SequencedTransfer>, ctx: Ctx<'_, '_>) {
+        let txn = sequenced.transfer.txn;
+        if let Some(outcome) = self.state.outcomes.get(&txn).copied() {
+            ctx.fence();
+            return self.send(sequenced.sequencer, Message::Ack(txn, outcome.is_some()), ctx);
         }
-        if ordered.number <= self.books.stamps {
-            self.ask_unread(txn, turn);
-        } else if let Some(&(_, before)) = ordered.after.iter().find(|it| it.0 == turn.id) {
-            self.ahead.insert(before, ordered);
-        }
-        self.schedule(turn);
-    }
-
-    pub(super) fn hear_read(&mut self, from: NodeId, txn: Txn, has: bool, turn: Out<'_, '_>) {
-        if let Some(open) = self.open.get(&txn) {
-            self.covered.entry(txn).or_default().insert(from, has);
-            if let Some(commit) = self.outcome(&open.transfer, turn.id) {
-                self.report(txn, commit, turn);
-            }
-        } else if self.setting.shards.contains(&turn.id) && !self.books.outcomes.contains_key(&txn)
+        if sequenced.sequence <= self.state.max_timestamp {
+            self.request_missing_reads(txn, ctx);
+        } else if let Some(&(_, predecessor)) =
+            sequenced.predecessors.iter().find(|it| it.0 == ctx.id)
         {
-            self.covered.entry(txn).or_default().insert(from, has);
-            self.schedule(turn);
+            self.reorder_buffer.insert(predecessor, sequenced);
+        }
+        self.run_queue(ctx);
+    }
+
+    pub(super) fn on_read_result(
+        &mut self,
+        from: NodeId,
+        txn: AttemptId,
+        has_funds: bool,
+        ctx: Ctx<'_, '_>,
+    ) {
+        if let Some(active) = self.active.get(&txn) {
+            self.read_results.entry(txn).or_default().insert(from, has_funds);
+            if let Some(commit) = self.calvin_outcome(&active.transfer, ctx.id) {
+                self.report_outcome(txn, commit, ctx);
+            }
+        } else if self.settings.shards.contains(&ctx.id) && !self.state.outcomes.contains_key(&txn)
+        {
+            self.read_results.entry(txn).or_default().insert(from, has_funds);
+            self.run_queue(ctx);
         }
     }
 
-    pub(super) fn ask_unread(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        let Some(ordered) = self.books.queue.iter().find(|it| it.transfer.txn == txn) else {
+    pub(super) fn request_missing_reads(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let Some(sequenced) = self.state.queue.iter().find(|it| it.transfer.txn == txn) else {
             return;
         };
-        for shard in self.unread(&ordered.transfer) {
-            if shard != turn.id {
-                self.send(shard, Message::Reread(txn), turn);
+        for shard in self.missing_reads(&sequenced.transfer) {
+            if shard != ctx.id {
+                self.send(shard, Message::QueryReadResult(txn), ctx);
             }
         }
     }
 
     /// Stays silent if this shard has not executed the read yet.
-    pub(super) fn reread(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
-        let ended = self.books.outcomes.get(&txn).map(Option::is_some);
-        if let Some(has) = ended.or(self.books.promises.get(&txn).map(|_| true)) {
-            self.send(from, Message::Covered(txn, has), turn);
+    pub(super) fn resend_read_result(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let ended = self.state.outcomes.get(&txn).map(Option::is_some);
+        if let Some(has_funds) = ended.or(self.state.prepared.get(&txn).map(|_| true)) {
+            self.send(from, Message::ReadResult(txn, has_funds), ctx);
         }
     }
 
     /// Executes every unblocked transfer in one batched write. Read results do not wait for that
     /// write; acknowledgments do.
-    pub(super) fn schedule(&mut self, turn: Out<'_, '_>) {
+    pub(super) fn run_queue(&mut self, ctx: Ctx<'_, '_>) {
         self.begin_batch();
-        while let Some(next) = self.ahead.remove(&self.books.stamps) {
-            self.jot(Kept::Queued(next), turn);
+        while let Some(next) = self.reorder_buffer.remove(&self.state.max_timestamp) {
+            self.log_unforced(WalRecord::Queued(next), ctx);
         }
-        let (mut wanted, mut notes, mut ended) = (Vec::new(), Vec::new(), Vec::new());
-        let (setting, own) = (self.setting.clone(), turn.id);
-        for ordered in self.books.queue.clone() {
-            let accounts = ordered.transfer.legs.iter().map(|leg| leg.account);
-            let accounts = accounts.filter(|account| setting.shard(*account) == own);
-            let waits = accounts.clone().any(|account| wanted.contains(&account));
-            if !waits && let Some(commit) = self.execute(&ordered, &mut notes, turn) {
-                self.covered.remove(&ordered.transfer.txn);
-                ended.push((ordered.sequencer, Message::Done(ordered.transfer.txn, commit)));
+        let (mut reserved_accounts, mut events, mut ended) = (Vec::new(), Vec::new(), Vec::new());
+        let (settings, this_node) = (self.settings.clone(), ctx.id);
+        for sequenced in self.state.queue.clone() {
+            let accounts = sequenced.transfer.legs.iter().map(|leg| leg.account);
+            let accounts = accounts.filter(|account| settings.initial_shard(*account) == this_node);
+            let is_blocked = accounts.clone().any(|account| reserved_accounts.contains(&account));
+            if !is_blocked && let Some(commit) = self.execute(&sequenced, &mut events, ctx) {
+                self.read_results.remove(&sequenced.transfer.txn);
+                ended.push((sequenced.sequencer, Message::Ack(sequenced.transfer.txn, commit)));
             } else {
-                wanted.extend(accounts);
+                reserved_accounts.extend(accounts);
             }
         }
-        self.end_batch(turn);
+        self.end_batch(ctx);
         for (sequencer, done) in ended {
-            self.send(sequencer, done, turn);
+            self.send(sequencer, done, ctx);
         }
-        for (txn, what) in notes {
-            self.note(txn, what, turn);
+        for (txn, kind) in events {
+            self.emit(txn, kind, ctx);
         }
     }
 
     /// Advances an unblocked transfer. Returns whether it committed, or `None` if it is unfinished.
     fn execute(
         &mut self,
-        ordered: &Ordered,
-        notes: &mut Vec<(Txn, What)>,
-        turn: Out<'_, '_>,
+        sequenced: &SequencedTransfer,
+        events: &mut Vec<(AttemptId, BankEventKind)>,
+        ctx: Ctx<'_, '_>,
     ) -> Option<bool> {
-        let (txn, own) = (ordered.transfer.txn, turn.id);
-        if !self.books.promises.contains_key(&txn) {
-            let parts = self.parts(&ordered.transfer, None, 0);
-            let (_, work, _) = parts.into_iter().find(|part| part.0 == own)?;
-            let has = match self.hinders(&work) {
-                Some(End::Conflict) => return None,
-                why => why.is_none(),
+        let (txn, this_node) = (sequenced.transfer.txn, ctx.id);
+        if !self.state.prepared.contains_key(&txn) {
+            let participants = self.split_by_shard(&sequenced.transfer, None, 0);
+            let (_, branch, _) =
+                participants.into_iter().find(|participant| participant.0 == this_node)?;
+            let has_funds = match self.rejection_reason(&branch) {
+                Some(TransferOutcome::Conflict) => return None,
+                reason => reason.is_none(),
             };
-            if work.legs.iter().any(|leg| leg.by < 0) {
-                for to in work.shards.iter().filter(|it| **it != own).chain([&ordered.sequencer]) {
-                    self.send(*to, Message::Covered(txn, has), turn);
+            if branch.legs.iter().any(|leg| leg.delta < 0) {
+                for to in branch
+                    .shards
+                    .iter()
+                    .filter(|it| **it != this_node)
+                    .chain([&sequenced.sequencer])
+                {
+                    self.send(*to, Message::ReadResult(txn, has_funds), ctx);
                 }
             }
-            if !has {
-                self.jot(Kept::Dropped(txn, true), turn);
-                notes.push((txn, What::Refused(End::Short)));
+            if !has_funds {
+                self.log_unforced(WalRecord::Aborted(txn, true), ctx);
+                events.push((txn, BankEventKind::Rejected(TransferOutcome::InsufficientFunds)));
                 return Some(false);
             }
-            self.jot(Kept::Promised(Promise { work, since: turn.now, stamp: 0 }), turn);
-            turn.arm(Timer::Doubt(txn), self.setting.timeout);
-            notes.push((txn, What::Prepared));
+            self.log_unforced(
+                WalRecord::Prepared(PreparedTxn { branch, prepared_at: ctx.now, min_commit_ts: 0 }),
+                ctx,
+            );
+            ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout);
+            events.push((txn, BankEventKind::Prepared));
         }
-        let commit = self.outcome(&ordered.transfer, own)?;
-        notes.extend(self.end(txn, (commit, ordered.number), turn).map(|what| (txn, what)));
+        let commit = self.calvin_outcome(&sequenced.transfer, this_node)?;
+        events.extend(
+            self.finish_branch(txn, (commit, sequenced.sequence), ctx).map(|kind| (txn, kind)),
+        );
         Some(commit)
     }
 }

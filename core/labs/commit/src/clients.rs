@@ -2,22 +2,25 @@
 //! backoff.
 
 use super::auditors::Auditor;
-use super::escrow::STOCK;
+use super::escrow::SHARED_ACCOUNT;
 use super::machine::Process;
-use super::message::{End, Leg, Message, Note, Purpose, Request, Timer, Transfer, Txn, What};
-use super::moving;
-use super::node::Node;
-use super::routes::Routes;
-use super::setting::Setting;
+use super::message::{
+    AttemptId, BankEvent, BankEventKind, Leg, Message, Request, Timer, TimestampPurpose, Transfer,
+    TransferOutcome,
+};
+use super::migration;
+use super::node::BankNode;
+use super::routing::LeaderRouter;
+use super::settings::BankSettings;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::machine::Turn;
-use shardlab_base::{NodeId, Span, Time};
+use shardlab_base::machine::Context;
+use shardlab_base::{Duration, NodeId, Time};
 
 #[derive(Clone, Debug)]
-pub struct Config {
-    pub setting: Rc<Setting>,
+pub struct ClientsConfig {
+    pub settings: Rc<BankSettings>,
     /// `None` if each transfer's first shard coordinates it.
     pub coordinator: Option<NodeId>,
     /// Number of background transfer clients.
@@ -26,233 +29,259 @@ pub struct Config {
     pub movers: u32,
     pub auditors: u32,
     /// The oracle or sequencer that timestamps audits.
-    pub stamper: Option<NodeId>,
-    pub from_stock: bool,
+    pub timestamp_source: Option<NodeId>,
+    pub debit_shared_account: bool,
     pub accounts: u32,
-    pub across: u32,
+    pub shards_per_txn: u32,
     /// Timeout of one attempt.
-    pub deadline: Span,
+    pub deadline: Duration,
     /// The background workload stops at this time.
     pub until: Time,
 }
 
-const START: u64 = 2_000;
+const START_JITTER_MICROS: u64 = 2_000;
 /// Exclusive upper bound of a random amount.
-const AMOUNTS: u64 = 10;
-const PAUSE: u64 = 2_000;
-const DOUBLED: u32 = 5;
+const AMOUNT_LIMIT: u64 = 10;
+const BASE_BACKOFF_MICROS: u64 = 2_000;
+const MAX_BACKOFF_DOUBLINGS: u32 = 5;
 
 #[derive(Clone, Debug, Default)]
 struct Client {
     /// Increases monotonically, across transfers.
-    turn: u32,
-    tries: u32,
+    attempt: u32,
+    retries: u32,
     /// Start of the current transfer's first attempt.
-    began: Time,
+    started_at: Time,
     legs: Rc<[Leg]>,
-    waits: bool,
+    is_waiting: bool,
     /// Runs scripted commands only.
-    by_hand: bool,
+    is_manual: bool,
 }
 
 /// All clients of a bank, hosted on one node.
 #[derive(Clone, Debug)]
 pub struct Clients {
-    pub(super) config: Rc<Config>,
+    pub(super) config: Rc<ClientsConfig>,
     pub(super) auditors: BTreeMap<u32, Auditor>,
-    pub(super) routes: Routes,
-    pub(super) own: Option<Node>,
-    all: BTreeMap<u32, Client>,
+    pub(super) router: LeaderRouter,
+    pub(super) local_coordinator: Option<BankNode>,
+    by_id: BTreeMap<u32, Client>,
     /// Shard index of each account known to have migrated.
-    homes: BTreeMap<u32, u8>,
-    pub(super) first: u32,
+    location_cache: BTreeMap<u32, u8>,
+    pub(super) first_attempt: u32,
     /// Last known incarnation of each coordinator; zero if absent.
-    pub(super) lives: BTreeMap<NodeId, Time>,
+    pub(super) incarnations: BTreeMap<NodeId, Time>,
 }
 
-type Out<'t, 'a> = &'t mut Turn<'a, Process>;
+type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl Clients {
-    pub(super) fn boot(config: &Rc<Config>, turn: Out<'_, '_>) -> Self {
+    pub(super) fn boot(config: &Rc<ClientsConfig>, ctx: Ctx<'_, '_>) -> Self {
         // Derived from the clock so that attempt numbers keep increasing across restarts.
-        let first = (turn.now.0 >> 8) as u32;
-        let start = Client { turn: first, ..Client::default() };
-        let mut all = BTreeMap::new();
-        for client in (0..config.clients).chain(Txn::MOVERS..Txn::MOVERS + config.movers) {
-            let after = Span(turn.rng.below(START));
-            turn.arm(Timer::Next(client), after);
-            all.insert(client, start.clone());
+        let first_attempt = (ctx.now.0 >> 8) as u32;
+        let start = Client { attempt: first_attempt, ..Client::default() };
+        let mut by_id = BTreeMap::new();
+        for client in (0..config.clients).chain(
+            AttemptId::FIRST_MIGRATION_CLIENT..AttemptId::FIRST_MIGRATION_CLIENT + config.movers,
+        ) {
+            let after = Duration(ctx.rng.below(START_JITTER_MICROS));
+            ctx.set_timer(Timer::NextTransfer(client), after);
+            by_id.insert(client, start.clone());
         }
         for auditor in 0..config.auditors {
-            Self::pause_auditor(auditor, turn);
+            Self::schedule_next_audit(auditor, ctx);
         }
-        let (auditors, routes) = (BTreeMap::new(), Routes::new(&config.setting));
+        let (auditors, router) = (BTreeMap::new(), LeaderRouter::new(&config.settings));
         Self {
             config: config.clone(),
             auditors,
-            routes,
-            own: None,
-            all,
-            homes: BTreeMap::new(),
-            first,
-            lives: BTreeMap::new(),
+            router,
+            local_coordinator: None,
+            by_id,
+            location_cache: BTreeMap::new(),
+            first_attempt,
+            incarnations: BTreeMap::new(),
         }
     }
 
     #[must_use]
     pub fn waiting(&self) -> usize {
-        self.all.values().filter(|client| client.waits).count()
+        self.by_id.values().filter(|client| client.is_waiting).count()
     }
 
-    pub(super) fn obey(&mut self, request: &Request, turn: Out<'_, '_>) {
+    pub(super) fn on_request(&mut self, request: &Request, ctx: Ctx<'_, '_>) {
         match request {
-            Request::Pay(legs) => {
+            Request::Transfer(legs) => {
                 // Each command takes an idle manual client, so commands can overlap.
-                let mut number = if moving::goal(legs).is_some() { Txn::MOVERS } else { 0 };
-                while self.all.get(&number).is_some_and(|it| !it.by_hand || it.waits) {
-                    number += 1;
+                let mut client_id = if migration::migration_target(legs).is_some() {
+                    AttemptId::FIRST_MIGRATION_CLIENT
+                } else {
+                    0
+                };
+                while self.by_id.get(&client_id).is_some_and(|it| !it.is_manual || it.is_waiting) {
+                    client_id += 1;
                 }
-                self.all.entry(number).or_insert_with(|| Client {
-                    turn: self.first,
-                    by_hand: true,
+                self.by_id.entry(client_id).or_insert_with(|| Client {
+                    attempt: self.first_attempt,
+                    is_manual: true,
                     ..Client::default()
                 });
-                self.begin(number, legs.clone(), turn);
+                self.begin(client_id, legs.clone(), ctx);
             }
-            Request::Audit => self.audit_by_hand(turn),
+            Request::Audit => self.start_manual_audit(ctx),
             Request::Resolve(_) => {}
         }
     }
 
-    pub(super) fn ring(&mut self, timer: Timer, turn: Out<'_, '_>) {
+    pub(super) fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
         match timer {
-            Timer::Next(number) if turn.now < self.config.until => {
-                let is_mover = number >= Txn::MOVERS;
-                let legs = if is_mover { self.draw_move(turn) } else { self.draw(turn) };
-                self.begin(number, legs, turn);
+            Timer::NextTransfer(client_id) if ctx.now < self.config.until => {
+                let is_mover = client_id >= AttemptId::FIRST_MIGRATION_CLIENT;
+                let legs =
+                    if is_mover { self.random_migration(ctx) } else { self.random_transfer(ctx) };
+                self.begin(client_id, legs, ctx);
             }
-            Timer::Again(number) => self.ask(number, turn),
-            Timer::Silent(number) => self.end(number, End::Silent, turn),
-            Timer::Audit(number) => self.audit_due(number, turn),
-            Timer::Next(_) | Timer::Waited(_) | Timer::Doubt(_) => {}
-            Timer::Wake | Timer::Reconcile | Timer::Raft(_) => {}
+            Timer::Retry(client_id) => self.send_attempt(client_id, ctx),
+            Timer::ClientTimeout(client_id) => {
+                self.finish(client_id, TransferOutcome::Unknown, ctx)
+            }
+            Timer::Audit(client_id) => self.on_audit_timer(client_id, ctx),
+            Timer::NextTransfer(_) | Timer::CoordinatorTimeout(_) | Timer::InDoubt(_) => {}
+            Timer::WakeWaiters | Timer::Gossip | Timer::Raft(_) => {}
         }
     }
 
     /// Picks accounts on distinct shards, or two on one shard. All but the last pay the same amount
     /// to the last.
-    fn draw(&self, turn: Out<'_, '_>) -> Rc<[Leg]> {
-        let Config { accounts, across, setting, .. } = &*self.config;
-        let shards = setting.shards.len() as u32;
-        let across = (*across).min(shards).min(*accounts);
-        let amount = 1 + turn.rng.below(AMOUNTS - 1) as i64;
-        if self.config.from_stock {
-            let account = 1 + turn.rng.below(u64::from(*accounts) - 1) as u32;
-            return [Leg::new(STOCK, -amount), Leg::new(account, amount)].into();
+    fn random_transfer(&self, ctx: Ctx<'_, '_>) -> Rc<[Leg]> {
+        let ClientsConfig { accounts, shards_per_txn, settings, .. } = &*self.config;
+        let shards = settings.shards.len() as u32;
+        let shards_per_txn = (*shards_per_txn).min(shards).min(*accounts);
+        let amount = 1 + ctx.rng.below(AMOUNT_LIMIT - 1) as i64;
+        if self.config.debit_shared_account {
+            let account = 1 + ctx.rng.below(u64::from(*accounts) - 1) as u32;
+            return [Leg::new(SHARED_ACCOUNT, -amount), Leg::new(account, amount)].into();
         }
         let mut chosen: Vec<u32> = Vec::new();
-        while chosen.len() < across.max(2) as usize {
-            let account = turn.rng.below(u64::from(*accounts)) as u32;
+        while chosen.len() < shards_per_txn.max(2) as usize {
+            let account = ctx.rng.below(u64::from(*accounts)) as u32;
             let fits = |other: &u32| {
-                *other != account && (other % shards == account % shards) == (across == 1)
+                *other != account && (other % shards == account % shards) == (shards_per_txn == 1)
             };
             if chosen.iter().all(fits) {
                 chosen.push(account);
             }
         }
         let last = chosen.len() - 1;
-        let leg = |(place, account)| {
-            let by = if place == last { amount * last as i64 } else { -amount };
-            Leg::new(account, by)
+        let leg = |(index, account)| {
+            let delta = if index == last { amount * last as i64 } else { -amount };
+            Leg::new(account, delta)
         };
         chosen.into_iter().enumerate().map(leg).collect()
     }
 
     /// Picks an account and a destination other than its cached location.
-    fn draw_move(&self, turn: Out<'_, '_>) -> Rc<[Leg]> {
-        let shards = self.config.setting.shards.len() as u64;
-        let account = turn.rng.below(self.config.accounts.into()) as u32;
-        let from = self.homes.get(&account).map_or(account.into(), |place| u64::from(*place));
-        moving::wish(account, ((from + 1 + turn.rng.below(shards - 1)) % shards) as u8)
+    fn random_migration(&self, ctx: Ctx<'_, '_>) -> Rc<[Leg]> {
+        let shards = self.config.settings.shards.len() as u64;
+        let account = ctx.rng.below(self.config.accounts.into()) as u32;
+        let from =
+            self.location_cache.get(&account).map_or(account.into(), |index| u64::from(*index));
+        migration::migration_legs(account, ((from + 1 + ctx.rng.below(shards - 1)) % shards) as u8)
     }
 
-    fn begin(&mut self, number: u32, legs: Rc<[Leg]>, turn: Out<'_, '_>) {
-        if let Some(client) = self.all.get_mut(&number) {
-            (client.legs, client.began, client.tries) = (legs, turn.now, 0);
+    fn begin(&mut self, client_id: u32, legs: Rc<[Leg]>, ctx: Ctx<'_, '_>) {
+        if let Some(client) = self.by_id.get_mut(&client_id) {
+            (client.legs, client.started_at, client.retries) = (legs, ctx.now, 0);
         }
-        self.ask(number, turn);
+        self.send_attempt(client_id, ctx);
     }
 
-    fn ask(&mut self, number: u32, turn: Out<'_, '_>) {
-        let Some(client) = self.all.get_mut(&number) else { return };
-        client.turn = client.turn.wrapping_add(1);
-        client.waits = true;
-        let txn = Txn { client: number, turn: client.turn };
-        let (setting, known) = (&self.config.setting, |account| self.homes.get(&account).copied());
-        let legs = moving::addressed(&client.legs, setting, known);
-        let first = setting.shards_of(&legs).first().copied();
+    fn send_attempt(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
+        let Some(client) = self.by_id.get_mut(&client_id) else { return };
+        client.attempt = client.attempt.wrapping_add(1);
+        client.is_waiting = true;
+        let txn = AttemptId { client: client_id, attempt: client.attempt };
+        let (settings, known) =
+            (&self.config.settings, |account| self.location_cache.get(&account).copied());
+        let legs = migration::route_legs(&client.legs, settings, known);
+        let first_shard = settings.shards_of(&legs).first().copied();
         let transfer = Rc::new(Transfer { txn, legs });
-        if let Some(to) = self.config.coordinator.or(first) {
-            turn.note(Note::free(txn, What::Wanted(transfer.clone())));
-            let life = self.lives.get(&to).copied().unwrap_or_default();
-            self.routes.send(to, Message::Pay(transfer, life), turn);
-            turn.arm(Timer::Silent(number), self.config.deadline);
+        if let Some(to) = self.config.coordinator.or(first_shard) {
+            ctx.trace(BankEvent::without_cost(txn, BankEventKind::Requested(transfer.clone())));
+            let incarnation = self.incarnations.get(&to).copied().unwrap_or_default();
+            self.router.send(to, Message::Transfer(transfer, incarnation), ctx);
+            ctx.set_timer(Timer::ClientTimeout(client_id), self.config.deadline);
         }
     }
 
-    pub(super) fn hear(&mut self, from: NodeId, message: Message, turn: Out<'_, '_>) {
-        let from = self.routes.heard(from);
-        if let Message::Answer(_, _, life) | Message::Leader(life) = message {
-            let known = self.lives.entry(from).or_default();
-            *known = life.max(*known);
+    pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: Ctx<'_, '_>) {
+        let from = self.router.observe_sender(from);
+        if let Message::Response(_, _, incarnation) | Message::NewLeader(incarnation) = message {
+            let known = self.incarnations.entry(from).or_default();
+            *known = incarnation.max(*known);
         }
         match message {
-            Message::Answer(txn, end, _) => {
-                let client = self.all.get(&txn.client);
-                if client.is_some_and(|client| client.waits && client.turn == txn.turn) {
-                    self.end(txn.client, end, turn);
+            Message::Response(txn, finish, _) => {
+                let client = self.by_id.get(&txn.client);
+                if client.is_some_and(|client| client.is_waiting && client.attempt == txn.attempt) {
+                    self.finish(txn.client, finish, ctx);
                 }
             }
-            Message::Elsewhere(_, account, place) => {
-                self.homes.insert(account, place);
+            Message::Redirect(_, account, index) => {
+                self.location_cache.insert(account, index);
             }
-            Message::Stamped(audit, stamp, Purpose::Read) => {
-                self.audit_stamped(audit, &[stamp], turn);
+            Message::Timestamp(audit, timestamp, TimestampPurpose::Read) => {
+                self.on_audit_timestamp(audit, &[timestamp], ctx);
             }
-            Message::Cut(audit, cut) => self.audit_stamped(audit, &cut, turn),
-            Message::Sum(answer) => self.add_up(from, *answer, turn),
-            Message::TooOld(audit) => self.end_audit(audit, What::Unaudited, turn),
+            Message::ReadPositions(audit, positions) => {
+                self.on_audit_timestamp(audit, &positions, ctx)
+            }
+            Message::Sum(answer) => self.on_subtotal(from, *answer, ctx),
+            Message::SnapshotTooOld(audit) => {
+                self.end_audit(audit, BankEventKind::AuditFailed, ctx)
+            }
             _ => {}
         }
     }
 
     /// Completes an attempt and schedules a retry or the next transfer.
-    fn end(&mut self, number: u32, end: End, turn: Out<'_, '_>) {
-        let Some(client) = self.all.get_mut(&number) else { return };
-        turn.disarm(Timer::Silent(number));
-        client.waits = false;
-        let (txn, took) = (Txn { client: number, turn: client.turn }, turn.now.since(client.began));
-        turn.note(Note::free(txn, What::Heard(end, took)));
-        if let (End::Committed, true, Some(to)) = (end, client.by_hand, moving::goal(&client.legs))
+    fn finish(&mut self, client_id: u32, finish: TransferOutcome, ctx: Ctx<'_, '_>) {
+        let Some(client) = self.by_id.get_mut(&client_id) else { return };
+        ctx.cancel_timer(Timer::ClientTimeout(client_id));
+        client.is_waiting = false;
+        let (txn, latency) = (
+            AttemptId { client: client_id, attempt: client.attempt },
+            ctx.now.since(client.started_at),
+        );
+        ctx.trace(BankEvent::without_cost(txn, BankEventKind::Completed(finish, latency)));
+        if let (TransferOutcome::Committed, true, Some(to)) =
+            (finish, client.is_manual, migration::migration_target(&client.legs))
         {
             // Only scripted migrations update the cache; background ones are discovered through
             // redirects.
-            self.homes.insert(client.legs[0].account, to);
+            self.location_cache.insert(client.legs[0].account, to);
         }
-        let may_pass = !matches!(end, End::Committed | End::Short | End::Silent | End::Missing);
+        let is_retryable = !matches!(
+            finish,
+            TransferOutcome::Committed
+                | TransferOutcome::InsufficientFunds
+                | TransferOutcome::Unknown
+                | TransferOutcome::AccountMissing
+        );
         // A scripted command follows redirects even after `until`. The hop limit breaks forwarding
         // cycles.
-        let is_near = client.tries as usize <= 2 * self.config.setting.shards.len();
-        let follows = end == End::Moved && client.by_hand && is_near;
-        if may_pass && turn.now < self.config.until || follows {
-            let bound = PAUSE << client.tries.min(DOUBLED);
-            client.tries += 1;
+        let within_hop_limit = client.retries as usize <= 2 * self.config.settings.shards.len();
+        let follows_redirect =
+            finish == TransferOutcome::AccountMoved && client.is_manual && within_hop_limit;
+        if is_retryable && ctx.now < self.config.until || follows_redirect {
+            let bound = BASE_BACKOFF_MICROS << client.retries.min(MAX_BACKOFF_DOUBLINGS);
+            client.retries += 1;
             // Keeps a manual client reserved during backoff.
-            client.waits = client.by_hand;
-            let pause = Span(turn.rng.below(bound + 1));
-            turn.arm(Timer::Again(number), pause);
-        } else if !client.by_hand {
-            turn.arm(Timer::Next(number), Span::ZERO);
+            client.is_waiting = client.is_manual;
+            let pause = Duration(ctx.rng.below(bound + 1));
+            ctx.set_timer(Timer::Retry(client_id), pause);
+        } else if !client.is_manual {
+            ctx.set_timer(Timer::NextTransfer(client_id), Duration::ZERO);
         }
     }
 }

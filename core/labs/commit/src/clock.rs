@@ -11,96 +11,111 @@
 //! not repeat it.
 
 use super::bugs::Bug;
-use super::message::{End, Message, Timer, Txn};
-use super::node::{Node, Out};
-use super::open::Phase;
+use super::coordinator::CoordinatorPhase;
+use super::message::{AttemptId, Message, Timer, TransferOutcome};
+use super::node::{BankNode, Ctx};
 use super::spec::Protocol;
-use shardlab_base::{NodeId, Span, Time};
+use shardlab_base::{Duration, NodeId, Time};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Clock {
+pub enum TimestampSource {
     /// A central oracle, if the protocol needs timestamps at all.
     #[default]
     Oracle,
     /// Hybrid logical clocks with this maximum error. Reads restart on uncertain commits.
-    Hybrid(Span),
+    Hybrid(Duration),
     /// Clocks with this maximum error. A commit waits until its timestamp is certainly in the past.
-    CommitWait(Span),
+    CommitWait(Duration),
 }
 
 /// Timestamps per microsecond: the last three decimal digits are the logical counter.
-const TICKS: u64 = 1_000;
+const LOGICAL_TICKS: u64 = 1_000;
 
 /// The first timestamp of a microsecond, clamped so that increments cannot overflow.
-pub(super) fn stamp_at(wall: Time) -> u64 {
-    wall.0.min(u64::MAX / TICKS / 2) * TICKS + 1
+pub(super) fn timestamp_at(wall: Time) -> u64 {
+    wall.0.min(u64::MAX / LOGICAL_TICKS / 2) * LOGICAL_TICKS + 1
 }
 
-impl Node {
+impl BankNode {
     pub(super) fn hybrid_now(&self, wall: Time) -> u64 {
-        stamp_at(wall).max(self.stamp.max(self.books.stamps) + 1)
+        timestamp_at(wall).max(self.last_timestamp.max(self.state.max_timestamp) + 1)
     }
 
     /// The timestamp for the prepare record. Nonzero only for parallel commits, where no
     /// coordinator logs one.
-    pub(super) fn promise_stamp(&self, wall: Time) -> u64 {
-        match (self.setting.protocol, self.setting.clock) {
-            (Protocol::Parallel, Clock::Hybrid(_)) if self.has(Bug::WallStamps) => stamp_at(wall),
-            (Protocol::Parallel, Clock::Hybrid(_)) => self.hybrid_now(wall),
+    pub(super) fn prepare_timestamp(&self, wall: Time) -> u64 {
+        match (self.settings.protocol, self.settings.clock) {
+            (Protocol::Parallel, TimestampSource::Hybrid(_)) if self.has_bug(Bug::WallStamps) => {
+                timestamp_at(wall)
+            }
+            (Protocol::Parallel, TimestampSource::Hybrid(_)) => self.hybrid_now(wall),
             _ => 0,
         }
     }
 
-    pub(super) fn send_vote(&mut self, to: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) {
-        let stamp = (self.setting.clock != Clock::Oracle).then(|| match self.setting.protocol {
-            Protocol::Parallel => self.books.logged_stamp(txn),
-            _ => self.hybrid_now(turn.wall),
+    pub(super) fn send_vote(
+        &mut self,
+        to: NodeId,
+        txn: AttemptId,
+        outcome: TransferOutcome,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let timestamp = (self.settings.clock != TimestampSource::Oracle).then(|| {
+            match self.settings.protocol {
+                Protocol::Parallel => self.state.logged_timestamp(txn),
+                _ => self.hybrid_now(ctx.wall),
+            }
         });
-        let vote = match (self.books.given(txn), stamp) {
-            (Some(balance), _) => Message::Leaves(txn, balance, stamp.unwrap_or(0)),
-            (None, None) => Message::Vote(txn, end),
-            (None, Some(stamp)) => Message::VoteAt(txn, end, stamp),
+        let vote = match (self.state.migrated_balance(txn), timestamp) {
+            (Some(balance), _) => Message::MigrationVote(txn, balance, timestamp.unwrap_or(0)),
+            (None, None) => Message::Vote(txn, outcome),
+            (None, Some(timestamp)) => Message::VoteAt(txn, outcome, timestamp),
         };
-        self.send(to, vote, turn);
+        self.send(to, vote, ctx);
     }
 
     /// Called once all participants have voted yes.
-    pub(super) fn stamp_commit(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        let latest = match self.setting.clock {
-            Clock::Oracle if self.setting.oracle.is_none() => return self.commit(txn, 0, turn),
-            Clock::Oracle => return self.ask_stamp(txn, Phase::Stamping, turn),
-            Clock::Hybrid(_) => turn.wall,
-            Clock::CommitWait(bound) => turn.wall + bound,
-        };
-        self.stamp = self.hybrid_now(latest);
-        let stamp = if self.has(Bug::WallStamps) { stamp_at(latest) } else { self.stamp };
-        if let Some(open) = self.open.get_mut(&txn) {
-            open.phase = Phase::Waiting(stamp);
-        }
-        self.wait_out(txn, stamp, turn);
-    }
-
-    pub(super) fn wait_out(&mut self, txn: Txn, stamp: u64, turn: Out<'_, '_>) {
-        let rest = match self.setting.clock {
-            Clock::CommitWait(bound) if !self.has(Bug::NoCommitWait) => {
-                (Time(stamp / TICKS + 1) + bound).since(turn.wall)
+    pub(super) fn assign_commit_timestamp(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let latest = match self.settings.clock {
+            TimestampSource::Oracle if self.settings.oracle.is_none() => {
+                return self.commit(txn, 0, ctx);
             }
-            _ => Span::ZERO,
+            TimestampSource::Oracle => {
+                return self.request_timestamp(txn, CoordinatorPhase::AwaitingCommitTs, ctx);
+            }
+            TimestampSource::Hybrid(_) => ctx.wall,
+            TimestampSource::CommitWait(max_offset) => ctx.wall + max_offset,
         };
-        if rest == Span::ZERO {
-            self.commit_at(txn, stamp, turn);
-        } else if rest > self.setting.timeout {
+        self.last_timestamp = self.hybrid_now(latest);
+        let timestamp =
+            if self.has_bug(Bug::WallStamps) { timestamp_at(latest) } else { self.last_timestamp };
+        if let Some(active) = self.active.get_mut(&txn) {
+            active.phase = CoordinatorPhase::CommitWait(timestamp);
+        }
+        self.commit_after_wait(txn, timestamp, ctx);
+    }
+
+    pub(super) fn commit_after_wait(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
+        let remaining = match self.settings.clock {
+            TimestampSource::CommitWait(max_offset) if !self.has_bug(Bug::NoCommitWait) => {
+                (Time(timestamp / LOGICAL_TICKS + 1) + max_offset).since(ctx.wall)
+            }
+            _ => Duration::ZERO,
+        };
+        if remaining == Duration::ZERO {
+            self.commit_at(txn, timestamp, ctx);
+        } else if remaining > self.settings.timeout {
             // A clock is far ahead. Abort rather than hold locks that long.
-            self.give_up(txn, End::Ahead, turn);
+            self.abort(txn, TransferOutcome::ClockAhead, ctx);
         } else {
-            turn.arm(Timer::Waited(txn), rest);
+            ctx.set_timer(Timer::CoordinatorTimeout(txn), remaining);
         }
     }
 
-    pub(super) fn commit_at(&mut self, txn: Txn, stamp: u64, turn: Out<'_, '_>) {
-        match self.setting.protocol {
-            Protocol::Percolator => self.commit_stamped(txn, stamp, turn),
-            _ => self.commit(txn, stamp, turn),
+    pub(super) fn commit_at(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
+        match self.settings.protocol {
+            Protocol::Percolator => self.commit_percolator(txn, timestamp, ctx),
+            _ => self.commit(txn, timestamp, ctx),
         }
     }
 }

@@ -7,113 +7,132 @@
 //! bounded counter (Balegas et al., 2015). A withdrawal may then fail although other shards have
 //! funds.
 
-use super::books::{Books, Kept};
-use super::message::{End, Message, Timer, Transfer, Txn, What};
-use super::node::{Node, Out};
+use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
+use super::node::{BankNode, Ctx};
 use super::spec::Protocol;
+use super::wal::{DurableState, WalRecord};
 use alloc::rc::Rc;
-use shardlab_base::{NodeId, Span};
+use shardlab_base::{Duration, NodeId};
 
 /// Account 1 in scenarios, which count from 1.
-pub const STOCK: u32 = 0;
-const SOONEST: Span = Span::millis(20);
+pub const SHARED_ACCOUNT: u32 = 0;
+const MIN_GOSSIP_INTERVAL: Duration = Duration::millis(20);
 
 /// Grow-only counters that a shard keeps for one peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Peer {
+pub struct PeerCounters {
     /// Total withdrawn at the peer.
-    pub sold: i64,
+    pub withdrawn: i64,
     /// Total granted to the peer.
-    pub given: i64,
+    pub granted: i64,
     /// Total received from the peer.
-    pub got: i64,
+    pub received: i64,
 }
 
 /// One shard's view of the shared account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Tally {
+pub struct ShareSummary {
     pub share: i64,
-    pub sold: i64,
-    pub heard: i64,
+    pub withdrawn: i64,
+    pub peers_withdrawn: i64,
     /// Grants sent minus grants received.
-    pub lent: i64,
+    pub net_granted: i64,
 }
 
-impl Books {
+impl DurableState {
     #[must_use]
-    pub fn tally(&self) -> Tally {
-        Tally {
-            share: self.accounts.get(&STOCK).map_or(0, |it| it.balance),
-            sold: self.sold,
-            heard: self.peers.values().map(|peer| peer.sold).sum(),
-            lent: self.peers.values().map(|peer| peer.given - peer.got).sum(),
+    pub fn share_summary(&self) -> ShareSummary {
+        ShareSummary {
+            share: self.accounts.get(&SHARED_ACCOUNT).map_or(0, |it| it.balance),
+            withdrawn: self.withdrawn,
+            peers_withdrawn: self.peers.values().map(|peer| peer.withdrawn).sum(),
+            net_granted: self.peers.values().map(|peer| peer.granted - peer.received).sum(),
         }
     }
 }
 
-impl Node {
-    pub(super) fn sell(&mut self, from: NodeId, transfer: &Rc<Transfer>, turn: Out<'_, '_>) {
-        let (txn, tally) = (transfer.txn, self.books.tally());
-        let left = match self.setting.protocol {
-            Protocol::Escrow => tally.share,
-            _ => self.setting.stock - tally.sold - tally.heard,
+impl BankNode {
+    pub(super) fn withdraw(&mut self, from: NodeId, transfer: &Rc<Transfer>, ctx: Ctx<'_, '_>) {
+        let (txn, summary) = (transfer.txn, self.state.share_summary());
+        let available = match self.settings.protocol {
+            Protocol::Escrow => summary.share,
+            _ => self.settings.stock - summary.withdrawn - summary.peers_withdrawn,
         };
-        let (taken, added) = match *transfer.legs {
-            [taken, added] if taken.account == STOCK => (-taken.by, added),
+        let (debit, credit) = match *transfer.legs {
+            [debit, credit] if debit.account == SHARED_ACCOUNT => (-debit.delta, credit),
             _ => return,
         };
-        if taken > left {
-            self.answer(from, txn, End::Short, turn);
-            return self.note(txn, What::Refused(End::Short), turn);
+        if debit > available {
+            self.respond(from, txn, TransferOutcome::InsufficientFunds, ctx);
+            return self.emit(
+                txn,
+                BankEventKind::Rejected(TransferOutcome::InsufficientFunds),
+                ctx,
+            );
         }
-        self.force(Kept::Sold(transfer.clone()), turn);
-        self.answer(from, txn, End::Committed, turn);
-        self.note(txn, What::Applied(0, self.books.least(&[added])), turn);
-        self.note_tally(turn);
+        self.log_forced(WalRecord::Withdrawn(transfer.clone()), ctx);
+        self.respond(from, txn, TransferOutcome::Committed, ctx);
+        self.emit(txn, BankEventKind::Applied(0, self.state.min_balance(&[credit])), ctx);
+        self.emit_share_summary(ctx);
     }
 
-    pub(super) fn note_tally(&mut self, turn: Out<'_, '_>) {
-        self.note(Txn::NONE, What::Tallied(Rc::new(self.books.tally())), turn);
+    pub(super) fn emit_share_summary(&mut self, ctx: Ctx<'_, '_>) {
+        self.emit(
+            AttemptId::NONE,
+            BankEventKind::ShareChanged(Rc::new(self.state.share_summary())),
+            ctx,
+        );
     }
 
-    pub(super) fn reconcile_later(&self, turn: Out<'_, '_>) {
-        turn.arm(Timer::Reconcile, self.setting.timeout.max(SOONEST));
+    pub(super) fn schedule_gossip(&self, ctx: Ctx<'_, '_>) {
+        ctx.set_timer(Timer::Gossip, self.settings.timeout.max(MIN_GOSSIP_INTERVAL));
     }
 
-    pub(super) fn gossip(&mut self, turn: Out<'_, '_>) {
-        self.reconcile_later(turn);
-        turn.fence();
-        for shard in &*self.setting.shards.clone() {
-            if *shard != turn.id {
-                self.send_counters(*shard, turn);
+    pub(super) fn gossip(&mut self, ctx: Ctx<'_, '_>) {
+        self.schedule_gossip(ctx);
+        ctx.fence();
+        for shard in &*self.settings.shards.clone() {
+            if *shard != ctx.id {
+                self.send_counters(*shard, ctx);
             }
         }
     }
 
-    fn send_counters(&mut self, to: NodeId, turn: Out<'_, '_>) {
-        let peer = self.books.peers.get(&to).copied().unwrap_or_default();
-        self.send(to, Message::Counters(Rc::new((self.books.tally(), peer))), turn);
+    fn send_counters(&mut self, to: NodeId, ctx: Ctx<'_, '_>) {
+        let peer = self.state.peers.get(&to).copied().unwrap_or_default();
+        self.send(to, Message::Counters(Rc::new((self.state.share_summary(), peer))), ctx);
     }
 
     /// Merges a peer's counters and, under escrow, grants it funds if its share is under half of
     /// ours.
-    pub(super) fn reconcile(&mut self, from: NodeId, counters: (Tally, Peer), turn: Out<'_, '_>) {
-        let (theirs, of_us) = counters;
-        let known = self.books.peers.get(&from).copied().unwrap_or_default();
-        let mut peer =
-            Peer { sold: known.sold.max(theirs.sold), got: known.got.max(of_us.given), ..known };
+    pub(super) fn reconcile(
+        &mut self,
+        from: NodeId,
+        counters: (ShareSummary, PeerCounters),
+        ctx: Ctx<'_, '_>,
+    ) {
+        let (theirs, their_view) = counters;
+        let previous = self.state.peers.get(&from).copied().unwrap_or_default();
+        let mut peer = PeerCounters {
+            withdrawn: previous.withdrawn.max(theirs.withdrawn),
+            received: previous.received.max(their_view.granted),
+            ..previous
+        };
         // Grants in flight count toward the peer's share.
-        let (own, other) = (self.books.tally().share, theirs.share + known.given - of_us.got);
-        if self.setting.protocol == Protocol::Escrow && other < own / 2 {
-            peer.given += (own - other) / self.setting.shards.len() as i64;
+        let (our_share, their_share) = (
+            self.state.share_summary().share,
+            theirs.share + previous.granted - their_view.received,
+        );
+        if self.settings.protocol == Protocol::Escrow && their_share < our_share / 2 {
+            peer.granted += (our_share - their_share) / self.settings.shards.len() as i64;
         }
-        if peer == known {
+        if peer == previous {
             return;
         }
-        self.jot(Kept::Reconciled(from, Rc::new(peer)), turn);
-        if peer.given > known.given {
-            self.send_counters(from, turn);
+        self.log_unforced(WalRecord::Reconciled(from, Rc::new(peer)), ctx);
+        if peer.granted > previous.granted {
+            self.send_counters(from, ctx);
         }
-        self.note_tally(turn);
+        self.emit_share_summary(ctx);
     }
 }

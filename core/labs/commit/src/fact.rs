@@ -1,77 +1,79 @@
 //! UI views of a bank's accounts and nodes.
 
-use super::books::Books;
-use super::clock::Clock;
-use super::ledger::{Keeper, Ledger};
-use super::machine::{Config, Disk};
-use super::measure::Story;
-use super::message::Txn;
-use super::show::TransferFact;
-use super::{Process, tell};
+use super::clock::TimestampSource;
+use super::ledger::{GlobalLedger, NodeState};
+use super::machine::{BankDisk, ProcessConfig};
+use super::message::AttemptId;
+use super::metrics::TransferTimeline;
+use super::timeline::TransferView;
+use super::wal::DurableState;
+use super::{Process, display};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::number::many;
-use shardlab_base::{NodeId, NodeTable, Span};
-use shardlab_runtime::lab::View;
+use shardlab_base::number::pluralize;
+use shardlab_base::{Duration, NodeId, NodeTable};
+use shardlab_runtime::lab::LabView;
 
-fn accounts(books: &Books) -> String {
-    format!("{} with {}", many(books.accounts.len(), "account"), books.sum)
+fn describe_accounts(state: &DurableState) -> String {
+    format!("{} with {}", pluralize(state.accounts.len(), "account"), state.sum)
 }
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut row = |label: &str, value: String| rows.push((String::from(label), value));
     let node = match process {
         Process::Clients(clients) => {
-            row("Wait", many(clients.waiting(), "client"));
-            clients.own.as_ref()
+            row("Wait", pluralize(clients.waiting(), "client"));
+            clients.local_coordinator.as_ref()
         }
         Process::Node(node) => Some(&**node),
         Process::Member(member) => {
             let log = member.replica.node();
-            row("Role", format!("{} in term {}", log.role().word(), log.term().0));
-            row("Has applied", many(member.replica.state().lines, "record"));
-            member.leads.as_ref().map(|leads| &leads.1)
+            row("Role", format!("{} in term {}", log.role().name(), log.term().0));
+            row("Has applied", pluralize(member.replica.state().next_lsn, "record"));
+            member.leader.as_ref().map(|leader| &leader.1)
         }
     };
     if let Some(node) = node {
-        let books = node.books();
-        if !books.accounts.is_empty() {
-            row("Holds", accounts(books));
-            row("Has promised", many(books.promises.len(), "part"));
+        let state = node.state();
+        if !state.accounts.is_empty() {
+            row("Holds", describe_accounts(state));
+            row("Has promised", pluralize(state.prepared.len(), "part"));
         }
-        row("Coordinates", many(node.open().count(), "transfer"));
-        row("Waits for", many(books.commits.len(), "confirmation"));
+        row("Coordinates", pluralize(node.active().count(), "transfer"));
+        row("Waits for", pluralize(state.unacked_commits.len(), "confirmation"));
     }
     rows
 }
 
 /// Summarizes the disk of a node that is down.
 #[must_use]
-pub fn on_disk(config: &Config, Disk { books, log }: &Disk) -> Option<String> {
+pub fn describe_disk(config: &ProcessConfig, BankDisk { state, log }: &BankDisk) -> Option<String> {
     match config {
-        Config::Clients(_) => None,
-        Config::Member(..) => {
+        ProcessConfig::Clients(_) => None,
+        ProcessConfig::Member(..) => {
             log.as_ref().map(|it| format!("a log up to entry {}", it.log.last().index.0))
         }
-        Config::Node(_) => {
-            Some(format!("{}, {}", accounts(books), many(books.promises.len(), "promise")))
-        }
+        ProcessConfig::Node(_) => Some(format!(
+            "{}, {}",
+            describe_accounts(state),
+            pluralize(state.prepared.len(), "promise")
+        )),
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct BankFact {
+pub struct BankView {
     pub name: String,
     pub protocol: &'static str,
     /// The timestamp source, if audits use snapshots.
     pub clock: Option<&'static str>,
     /// Replicas of the coordinator and the oracle.
-    pub others: Vec<Vec<NodeFact>>,
+    pub control_groups: Vec<Vec<BankNodeView>>,
     /// Per-shard subtotals of the last audit.
     pub audit: Vec<i64>,
     /// Names of two transfers in a waits-for cycle.
@@ -79,97 +81,119 @@ pub struct BankFact {
     /// Remaining balance of the shared account, and the largest amount withdrawn that some shard
     /// has not heard of.
     pub stock: Option<(i64, u64)>,
-    pub shards: Vec<ShardFact>,
+    pub shards: Vec<BankShardView>,
     /// Initial sum of all balances.
     pub total: i64,
     /// The sum seen by a reader that waits for locks.
-    pub seen: i64,
+    pub observed_total: i64,
     /// Recent transfers, newest first.
-    pub transfers: Vec<TransferFact>,
+    pub transfers: Vec<TransferView>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct NodeFact {
+pub struct BankNodeView {
     pub name: String,
-    pub is_on: bool,
-    pub leads: bool,
+    pub is_up: bool,
+    pub is_leader: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ShardFact {
-    pub nodes: Vec<NodeFact>,
+pub struct BankShardView {
+    pub nodes: Vec<BankNodeView>,
     /// Calvin transfers waiting for locks.
     pub queued: usize,
-    pub accounts: Vec<AccountFact>,
+    pub accounts: Vec<AccountView>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct AccountFact {
+pub struct AccountView {
     /// One-based.
     pub number: u32,
     pub balance: i64,
-    pub held: Option<Span>,
+    pub locked_for: Option<Duration>,
     pub in_doubt: bool,
 }
 
-fn nodes(view: View<'_, Process>, ledger: &Ledger<'_>, keeper: &Keeper<'_>) -> Vec<NodeFact> {
-    let replicas = ledger.setting.replicas(keeper.address);
-    let fact = |node: &NodeId| NodeFact {
-        name: view.site.table().name(*node),
-        is_on: view.site.machine(*node).is_some(),
-        leads: replicas.is_some() && keeper.runs == Some(*node),
+fn nodes(
+    view: LabView<'_, Process>,
+    ledger: &GlobalLedger<'_>,
+    node_state: &NodeState<'_>,
+) -> Vec<BankNodeView> {
+    let replicas = ledger.settings.replicas(node_state.address);
+    let node_view = |node: &NodeId| BankNodeView {
+        name: view.cluster.node_table().name(*node),
+        is_up: view.cluster.machine(*node).is_some(),
+        is_leader: replicas.is_some() && node_state.running_on == Some(*node),
     };
-    replicas.unwrap_or(&[keeper.address]).iter().map(fact).collect()
+    replicas.unwrap_or(&[node_state.address]).iter().map(node_view).collect()
 }
 
-fn shard(view: View<'_, Process>, ledger: &Ledger<'_>, keeper: &Keeper<'_>) -> ShardFact {
-    let (node, books) = (keeper.address, &keeper.books);
-    let now = view.site.clock(keeper.runs.unwrap_or(node));
-    let promise = |account: u32| {
-        let mut all = books.promises.iter();
-        all.find(|(_, it)| it.work.legs.iter().any(|leg| leg.account == account))
+fn shard(
+    view: LabView<'_, Process>,
+    ledger: &GlobalLedger<'_>,
+    node_state: &NodeState<'_>,
+) -> BankShardView {
+    let (node, state) = (node_state.address, &node_state.state);
+    let now = view.cluster.clock(node_state.running_on.unwrap_or(node));
+    let prepared = |account: u32| {
+        let mut all = state.prepared.iter();
+        all.find(|(_, it)| it.branch.legs.iter().any(|leg| leg.account == account))
     };
-    let account = |(number, account): (&u32, &super::books::Account)| {
-        let promise = promise(*number);
-        let is_doubted = |txn: Txn| view.counts().is_some_and(|it| it.is_in_doubt(txn, node));
-        AccountFact {
+    let account = |(number, account): (&u32, &super::wal::Account)| {
+        let prepared = prepared(*number);
+        let is_in_doubt =
+            |txn: AttemptId| view.lab_metrics().is_some_and(|it| it.is_in_doubt(txn, node));
+        AccountView {
             number: number + 1,
             balance: account.balance,
-            held: promise.map(|(_, promise)| now.since(promise.since)),
-            in_doubt: promise.is_some_and(|(txn, _)| is_doubted(*txn)),
+            locked_for: prepared.map(|(_, prepared)| now.since(prepared.prepared_at)),
+            in_doubt: prepared.is_some_and(|(txn, _)| is_in_doubt(*txn)),
         }
     };
-    let accounts = books.accounts.iter().map(account).collect();
-    let queued = books.queue.len().saturating_sub(books.promises.len());
-    ShardFact { nodes: nodes(view, ledger, keeper), queued, accounts }
+    let accounts = state.accounts.iter().map(account).collect();
+    let queued = state.queue.len().saturating_sub(state.prepared.len());
+    BankShardView { nodes: nodes(view, ledger, node_state), queued, accounts }
 }
 
 #[must_use]
-pub fn bank(view: View<'_, Process>) -> Option<BankFact> {
+pub fn bank(view: LabView<'_, Process>) -> Option<BankView> {
     let spec = view.spec.kind.get::<Process>()?;
-    let ledger = Ledger::of(&view.site)?;
-    let (shards, others) = ledger.keepers.split_at_checked(ledger.setting.shards.len())?;
-    let transfer = |story: &Story| {
-        let own = ledger.setting.shards_of(&story.transfer.legs);
-        TransferFact::of(story, &own, view.site.now(), view.site.table())
+    let ledger = GlobalLedger::from_cluster(&view.cluster)?;
+    let (shards, control_groups) = ledger.nodes.split_at_checked(ledger.settings.shards.len())?;
+    let transfer = |timeline: &TransferTimeline| {
+        let participants = ledger.settings.shards_of(&timeline.transfer.legs);
+        TransferView::from_timeline(
+            timeline,
+            &participants,
+            view.cluster.now(),
+            view.cluster.node_table(),
+        )
     };
-    let measures = view.counts()?;
+    let metrics = view.lab_metrics()?;
     let clock = match spec.clock {
-        Clock::Oracle => spec.snapshots.then_some("snapshot reads"),
-        Clock::Hybrid(_) => Some("hybrid clocks"),
-        Clock::CommitWait(_) => Some("commit wait"),
+        TimestampSource::Oracle => spec.snapshots.then_some("snapshot reads"),
+        TimestampSource::Hybrid(_) => Some("hybrid clocks"),
+        TimestampSource::CommitWait(_) => Some("commit wait"),
     };
-    Some(BankFact {
+    Some(BankView {
         name: view.spec.name.clone(),
-        protocol: spec.protocol.word(),
+        protocol: spec.protocol.keyword(),
         clock,
-        others: others.iter().map(|it| nodes(view, &ledger, it)).collect(),
-        audit: measures.audit.iter().flat_map(|it| &it.parts).map(|part| part.sum).collect(),
-        deadlock: measures.waits.deadlock().map(|(one, other)| [one, other].map(tell::name)),
-        stock: spec.protocol.has_shares().then(|| (ledger.stock(), measures.drift())),
+        control_groups: control_groups.iter().map(|it| nodes(view, &ledger, it)).collect(),
+        audit: metrics
+            .last_audit
+            .iter()
+            .flat_map(|it| &it.subtotals)
+            .map(|subtotal| subtotal.sum)
+            .collect(),
+        deadlock: metrics
+            .waits_for
+            .deadlock()
+            .map(|(one, other)| [one, other].map(display::txn_name)),
+        stock: spec.protocol.has_shares().then(|| (ledger.shared_balance(), metrics.drift())),
         shards: shards.iter().map(|it| shard(view, &ledger, it)).collect(),
-        total: ledger.setting.total,
-        seen: ledger.readable(),
-        transfers: measures.stories.iter().rev().map(transfer).collect(),
+        total: ledger.settings.total,
+        observed_total: ledger.observed_total(),
+        transfers: metrics.timelines.iter().rev().map(transfer).collect(),
     })
 }

@@ -6,219 +6,230 @@
 //! protocols, failover looks like a restart with the term as incarnation, so all of them run
 //! unchanged.
 
-use super::books::{Books, Kept, Line};
-use super::machine::{Process, Write};
-use super::message::{Message, Note, Takeover, Timer, Txn, What};
-use super::node::{Node, Out};
-use super::routes::Routes;
-use super::setting::Setting;
+use super::machine::{DiskWrite, Process};
+use super::message::{AttemptId, BankEvent, BankEventKind, Message, Takeover, Timer};
+use super::node::{BankNode, Ctx};
+use super::routing::LeaderRouter;
+use super::settings::BankSettings;
+use super::wal::{DurableState, WalEntry, WalRecord};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
-use shardlab_base::hash::Fold;
-use shardlab_base::machine::{Effect, Input, Turn};
+use shardlab_base::hash::StableHasher;
+use shardlab_base::machine::{Context, Effect, Input};
 use shardlab_raft::{self as raft, App, Index, Membership, Payload, Replica, Role, Term};
 
-const LOG_BYTES: u64 = 4 << 10;
-const EARLY_MAX: usize = 256;
+const COMPACTION_THRESHOLD_BYTES: u64 = 4 << 10;
+const MAX_BUFFERED_INPUTS: usize = 256;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Records;
+pub struct ReplicatedWal;
 
-impl Payload for Records {
-    type Command = Line;
-    type State = Books;
+impl Payload for ReplicatedWal {
+    type Command = WalEntry;
+    type State = DurableState;
 
-    fn command_bytes(line: &Line) -> u64 {
-        line.1.bytes()
+    fn command_bytes(entry: &WalEntry) -> u64 {
+        entry.1.bytes()
     }
 
-    fn state_bytes(books: &Books) -> u64 {
-        books.bytes()
+    fn state_bytes(state: &DurableState) -> u64 {
+        state.bytes()
     }
 
-    fn state_digest(books: &Books) -> u64 {
-        Fold::of(&(books.lines, books.sum))
+    fn state_digest(state: &DurableState) -> u64 {
+        StableHasher::of(&(state.next_lsn, state.sum))
     }
 }
 
-impl App for Records {
+impl App for ReplicatedWal {
     type Output = ();
-    type Rules = ();
+    type Options = ();
 
-    fn fresh() -> Books {
-        Books::default()
+    fn initial_state() -> DurableState {
+        DurableState::default()
     }
 
-    fn apply(books: &mut Books, _: Index, line: &Line, (): &()) {
-        books.read(line);
+    fn apply(state: &mut DurableState, _: Index, entry: &WalEntry, (): &()) {
+        state.replay(entry);
     }
 }
 
-type LogTurn<'a> = Turn<'a, raft::Node<Records>>;
+type RaftCtx<'a> = Context<'a, raft::Node<ReplicatedWal>>;
 
 #[derive(Clone, Debug)]
-pub struct Member {
-    setting: Rc<Setting>,
-    pub(super) replica: Replica<Records>,
+pub struct GroupMember {
+    settings: Rc<BankSettings>,
+    pub(super) replica: Replica<ReplicatedWal>,
     /// The term and the hosted node, while this replica leads.
-    pub(super) leads: Option<(Term, Node)>,
+    pub(super) leader: Option<(Term, BankNode)>,
     /// Each effect waits for the given log index to commit.
-    held: VecDeque<(Index, Effect<Process>)>,
+    deferred_effects: VecDeque<(Index, Effect<Process>)>,
     /// Messages received while no leader is ready.
-    early: Vec<Input<Process>>,
-    routes: Routes,
+    buffered_inputs: Vec<Input<Process>>,
+    router: LeaderRouter,
 }
 
 /// Calls `run` with a Raft context and forwards its effects.
-fn with_log<T>(turn: Out<'_, '_>, run: impl FnOnce(&mut LogTurn<'_>) -> T) -> T {
+fn with_raft<T>(ctx: Ctx<'_, '_>, run: impl FnOnce(&mut RaftCtx<'_>) -> T) -> T {
     let mut effects = Vec::new();
-    let mut inner = Turn::new(turn.id, turn.now, turn.rng, &mut effects);
-    (inner.wall, inner.landed) = (turn.wall, turn.landed);
+    let mut inner = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
+    (inner.wall, inner.completed_writes) = (ctx.wall, ctx.completed_writes);
     let result = run(&mut inner);
-    pass_on(effects, turn);
+    forward_raft_effects(effects, ctx);
     result
 }
 
-fn pass_on(effects: Vec<Effect<raft::Node<Records>>>, turn: Out<'_, '_>) {
+fn forward_raft_effects(effects: Vec<Effect<raft::Node<ReplicatedWal>>>, ctx: Ctx<'_, '_>) {
     for effect in effects {
         match effect {
-            Effect::Send { to, message } => turn.send(to, Message::Raft(Rc::new(message))),
-            Effect::Arm { timer, after } => turn.arm(Timer::Raft(timer), after),
-            Effect::Disarm(timer) => turn.disarm(Timer::Raft(timer)),
-            Effect::Save(write) => turn.save(Write::Raft(Box::new(write))),
-            Effect::Fence => turn.fence(),
-            Effect::Halt => turn.halt(),
-            Effect::Note(_) | Effect::Reply { .. } | Effect::Fetch { .. } => {}
+            Effect::Send { to, message } => ctx.send(to, Message::Raft(Rc::new(message))),
+            Effect::SetTimer { timer, after } => ctx.set_timer(Timer::Raft(timer), after),
+            Effect::CancelTimer(timer) => ctx.cancel_timer(Timer::Raft(timer)),
+            Effect::Persist(write) => ctx.persist(DiskWrite::Raft(Box::new(write))),
+            Effect::Fence => ctx.fence(),
+            Effect::Halt => ctx.halt(),
+            Effect::Trace(_) | Effect::Reply { .. } | Effect::ReadDisk { .. } => {}
         }
     }
 }
 
-impl Member {
+impl GroupMember {
     pub(super) fn boot(
-        setting: &Rc<Setting>,
-        opening: &Books,
-        disk: &raft::Durable<Records>,
-        turn: Out<'_, '_>,
+        settings: &Rc<BankSettings>,
+        initial_state: &DurableState,
+        disk: &raft::Durable<ReplicatedWal>,
+        ctx: Ctx<'_, '_>,
     ) -> Self {
-        let members = Membership::of(setting.replicas(turn.id).unwrap_or_default().to_vec());
+        let members =
+            Membership::from_voters(settings.replicas(ctx.id).unwrap_or_default().to_vec());
         let config = Rc::new(raft::Config { members: Rc::new(members), ..Default::default() });
-        let is_first = setting.group(turn.id) == turn.id && turn.now == Time::ZERO;
-        let log = with_log(turn, |turn| {
-            let mut log = raft::Node::start(&config, disk, turn);
+        let is_first = settings.group(ctx.id) == ctx.id && ctx.now == Time::ZERO;
+        let raft_node = with_raft(ctx, |ctx| {
+            let mut raft_node = raft::Node::start(&config, disk, ctx);
             if is_first {
-                log.campaign(turn);
+                raft_node.campaign(ctx);
             }
-            log
+            raft_node
         });
         Self {
-            setting: setting.clone(),
-            replica: Replica::new(log, opening.clone(), ()),
-            leads: None,
-            held: VecDeque::new(),
-            early: Vec::new(),
-            routes: Routes::new(setting),
+            settings: settings.clone(),
+            replica: Replica::new(raft_node, initial_state.clone(), ()),
+            leader: None,
+            deferred_effects: VecDeque::new(),
+            buffered_inputs: Vec::new(),
+            router: LeaderRouter::new(settings),
         }
     }
 
-    pub(super) fn step(&mut self, input: Input<Process>, turn: Out<'_, '_>) {
+    pub(super) fn step(&mut self, input: Input<Process>, ctx: Ctx<'_, '_>) {
         // Batch Raft's writes at the end of the step, so that other effects do not wait for the
         // local disk.
-        let log = self.replica.node_mut();
-        log.hold();
+        let raft_node = self.replica.node_mut();
+        raft_node.begin_batch();
         match input {
             Input::Message { from, message: Message::Raft(message) } => {
-                with_log(turn, |turn| log.receive(from, &message, turn));
+                with_raft(ctx, |ctx| raft_node.receive(from, &message, ctx));
             }
-            Input::Timer(Timer::Raft(timer)) => with_log(turn, |turn| log.ring(timer, turn)),
-            Input::WriteFailed(_) => return turn.halt(),
+            Input::Timer(Timer::Raft(timer)) => {
+                with_raft(ctx, |ctx| raft_node.on_timer(timer, ctx))
+            }
+            Input::WriteFailed(_) => return ctx.halt(),
             Input::Message { from, message } => {
-                let from = self.routes.heard(from);
-                self.early.truncate(EARLY_MAX);
-                self.early.push(Input::Message { from, message });
+                let from = self.router.observe_sender(from);
+                self.buffered_inputs.truncate(MAX_BUFFERED_INPUTS);
+                self.buffered_inputs.push(Input::Message { from, message });
             }
-            Input::Timer(_) | Input::Request { .. } => self.run(Some(input), turn),
+            Input::Timer(_) | Input::Request { .. } => self.step_leader(Some(input), ctx),
         }
-        self.follow_log(turn);
-        let is_follower = self.replica.node().leader().is_some_and(|leader| leader != turn.id);
-        if self.leads.is_some() || is_follower {
-            for input in core::mem::take(&mut self.early) {
-                self.run(Some(input), turn);
+        self.apply_committed(ctx);
+        let is_follower = self.replica.node().leader().is_some_and(|leader| leader != ctx.id);
+        if self.leader.is_some() || is_follower {
+            for input in core::mem::take(&mut self.buffered_inputs) {
+                self.step_leader(Some(input), ctx);
             }
         }
-        with_log(turn, |turn| {
-            self.replica.compact_beyond(LOG_BYTES, turn);
-            self.replica.node_mut().release(turn);
+        with_raft(ctx, |ctx| {
+            self.replica.maybe_compact(COMPACTION_THRESHOLD_BYTES, ctx);
+            self.replica.node_mut().end_batch(ctx);
         });
     }
 
     /// Applies committed entries, handles leadership changes and releases deferred effects.
-    fn follow_log(&mut self, turn: Out<'_, '_>) {
+    fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
         self.replica.restore();
         while self.replica.apply().is_some() {}
-        let (log, applied) = (self.replica.node(), self.replica.applied());
-        let term = (log.role() == Role::Leader).then(|| log.term());
-        if self.leads.as_ref().map(|leads| leads.0) != term {
-            self.leads = None;
-            self.held.clear();
+        let (raft_node, applied) = (self.replica.node(), self.replica.applied());
+        let term = (raft_node.role() == Role::Leader).then(|| raft_node.term());
+        if self.leader.as_ref().map(|leader| leader.0) != term {
+            self.leader = None;
+            self.deferred_effects.clear();
             // Once its own first entry is applied, a leader has applied all entries of earlier
             // terms.
-            if let Some(term) = term.filter(|_| applied == log.log().last().index) {
-                self.take_over(term, turn);
+            if let Some(term) = term.filter(|_| applied == raft_node.log().last().index) {
+                self.take_over(term, ctx);
             }
         }
-        while let Some((_, effect)) = self.held.pop_front_if(|held| held.0 <= applied) {
-            self.routes.pass_on(effect, turn);
+        while let Some((_, effect)) =
+            self.deferred_effects.pop_front_if(|deferred_effects| deferred_effects.0 <= applied)
+        {
+            self.router.forward_effect(effect, ctx);
         }
     }
 
-    fn take_over(&mut self, term: Term, turn: Out<'_, '_>) {
-        let (group, life) = (self.setting.group(turn.id), Time(term.0.saturating_sub(1).into()));
-        let books = self.replica.state();
-        let promises = books.promises.keys().copied().collect();
-        let takeover = Takeover { group, term: term.0, promises };
-        turn.note(Note::free(Txn::NONE, What::Leads(Rc::new(takeover))));
-        if (turn.id, life) != (group, Time::ZERO) {
-            let others = self.setting.groups.iter().filter(|it| !it.contains(&group)).flatten();
-            for node in others.chain([&self.setting.clients]) {
-                turn.send(*node, Message::Leader(life));
+    fn take_over(&mut self, term: Term, ctx: Ctx<'_, '_>) {
+        let (group, incarnation) =
+            (self.settings.group(ctx.id), Time(term.0.saturating_sub(1).into()));
+        let state = self.replica.state();
+        let prepared = state.prepared.keys().copied().collect();
+        let takeover = Takeover { group, term: term.0, prepared };
+        ctx.trace(BankEvent::without_cost(
+            AttemptId::NONE,
+            BankEventKind::BecameLeader(Rc::new(takeover)),
+        ));
+        if (ctx.id, incarnation) != (group, Time::ZERO) {
+            let others = self.settings.groups.iter().filter(|it| !it.contains(&group)).flatten();
+            for node in others.chain([&self.settings.clients]) {
+                ctx.send(*node, Message::NewLeader(incarnation));
             }
         }
-        self.leads = Some((term, Node::new(&self.setting, books, life)));
-        self.run(None, turn);
+        self.leader = Some((term, BankNode::new(&self.settings, state, incarnation)));
+        self.step_leader(None, ctx);
     }
 
     /// Steps the hosted node (`None` runs recovery) and proposes its writes.
-    fn run(&mut self, input: Option<Input<Process>>, turn: Out<'_, '_>) {
-        let Some((_, node)) = &mut self.leads else { return };
-        let (group, mut effects) = (self.setting.group(turn.id), Vec::new());
-        let mut inner = Turn::new(group, turn.now, turn.rng, &mut effects);
-        inner.wall = turn.wall;
+    fn step_leader(&mut self, input: Option<Input<Process>>, ctx: Ctx<'_, '_>) {
+        let Some((_, node)) = &mut self.leader else { return };
+        let (group, mut effects) = (self.settings.group(ctx.id), Vec::new());
+        let mut inner = Context::new(group, ctx.now, ctx.rng, &mut effects);
+        inner.wall = ctx.wall;
         match input {
             Some(input) => node.step(input, &mut inner),
             None => node.recover(&mut inner),
         }
-        let (mut lines, mut later) = (Vec::new(), Vec::new());
+        let (mut entries, mut deferred) = (Vec::new(), Vec::new());
         for effect in effects {
             match effect {
-                Effect::Save(Write::Line(line)) => lines.push(line),
-                Effect::Fence if lines.is_empty() => {
-                    lines.push(Line(u64::MAX, Kept::All(Rc::default())));
+                Effect::Persist(DiskWrite::Wal(entry)) => entries.push(entry),
+                Effect::Fence if entries.is_empty() => {
+                    entries.push(WalEntry(u64::MAX, WalRecord::Batch(Rc::default())));
                 }
-                _ if lines.is_empty() => self.routes.pass_on(effect, turn),
+                _ if entries.is_empty() => self.router.forward_effect(effect, ctx),
                 Effect::Fence => {}
-                _ => later.push(effect),
+                _ => deferred.push(effect),
             }
         }
-        if lines.is_empty() {
+        if entries.is_empty() {
             return;
         }
-        match with_log(turn, |turn| self.replica.node_mut().propose(lines, turn)) {
-            Ok(last) => self.held.extend(later.into_iter().map(|effect| (last.index, effect))),
+        match with_raft(ctx, |ctx| self.replica.node_mut().propose(entries, ctx)) {
+            Ok(last) => self
+                .deferred_effects
+                .extend(deferred.into_iter().map(|effect| (last.index, effect))),
             // Memory is now ahead of the log, as after a failed write.
-            Err(_) => turn.halt(),
+            Err(_) => ctx.halt(),
         }
     }
 }

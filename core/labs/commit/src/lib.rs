@@ -24,48 +24,48 @@
 
 extern crate alloc;
 
-mod at_client;
+mod audit_checker;
 pub mod auditors;
-pub mod books;
 pub mod bugs;
 pub mod build;
 mod calvin;
-mod caused;
+mod client_coordinator;
 pub mod clients;
 pub mod clock;
+pub mod command;
+pub mod coordinator;
+pub mod cost;
+pub mod display;
 pub mod escrow;
 pub mod fact;
 pub mod group;
-mod judge;
-pub mod law;
+pub mod invariants;
+pub mod keywords;
 mod ledger;
+pub mod lock_wait;
 pub mod machine;
-pub mod measure;
 pub mod message;
-pub mod moving;
+pub mod metrics;
+pub mod migration;
 pub mod node;
-pub mod open;
-pub mod order;
 mod parallel;
+mod participant;
 mod percolator;
-pub mod price;
-mod routes;
+mod read_cost;
+mod routing;
 mod saga;
 pub mod sequencer;
-mod serial;
-pub mod setting;
-mod shard;
-pub mod show;
+mod serializability;
+pub mod settings;
 pub mod snapshot;
 pub mod spec;
-pub mod tell;
+pub mod timeline;
 mod two_phase;
 pub mod view_model;
-pub mod waiting;
-pub mod words;
+pub mod wal;
 
 pub use machine::Process;
-pub use message::{Message, Note, Request, Timer};
+pub use message::{BankEvent, Message, Request, Timer};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -75,24 +75,24 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = BankEvent;
+    type Metrics = metrics::BankMetrics;
+    type Monitor = invariants::BankMonitor;
+    type Invariant = invariants::BankInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
-        message: tell::message,
+        state: fact::state_fields,
+        disk: fact::describe_disk,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::class,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::marker,
     };
 }

@@ -1,133 +1,139 @@
 //! The lab's `Machine`, which dispatches to a standalone node, a Raft replica or the clients.
 
-use super::books::{Books, ENTRY, HEAD, Line};
 use super::clients::{self, Clients};
-use super::group::{Member, Records};
-use super::node::Node;
-use super::setting::Setting;
-use super::{Message, Note, Request, Timer};
+use super::group::{GroupMember, ReplicatedWal};
+use super::node::BankNode;
+use super::settings::BankSettings;
+use super::wal::{ACCOUNT_BYTES, DurableState, HEADER_BYTES, WalEntry};
+use super::{BankEvent, Message, Request, Timer};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use shardlab_base::Rng;
-use shardlab_base::machine::{Input, Machine, Turn};
+use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_raft as raft;
-use shardlab_runtime::client::{Noted, Reply};
+use shardlab_runtime::client::{NodeEvent, Reply};
 
 #[derive(Clone, Debug)]
 pub enum Process {
-    Node(Box<Node>),
-    Member(Box<Member>),
+    Node(Box<BankNode>),
+    Member(Box<GroupMember>),
     Clients(Box<Clients>),
 }
 
 #[derive(Clone, Debug)]
-pub enum Config {
-    Node(Rc<Setting>),
+pub enum ProcessConfig {
+    Node(Rc<BankSettings>),
     /// A replica, with the state before its first log entry.
-    Member(Rc<Setting>, Rc<Books>),
-    Clients(Rc<clients::Config>),
+    Member(Rc<BankSettings>, Rc<DurableState>),
+    Clients(Rc<clients::ClientsConfig>),
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Disk {
+pub struct BankDisk {
     /// Used by unreplicated nodes.
-    pub books: Books,
+    pub state: DurableState,
     /// Used by replicas; `None` after a disk wipe.
-    pub log: Option<Box<raft::Durable<Records>>>,
+    pub log: Option<Box<raft::Durable<ReplicatedWal>>>,
 }
 
 #[derive(Clone, Debug)]
-pub enum Write {
-    Line(Line),
-    Raft(Box<raft::Write<Records>>),
+pub enum DiskWrite {
+    Wal(WalEntry),
+    Raft(Box<raft::Write<ReplicatedWal>>),
 }
 
-type Log = raft::Node<Records>;
+type RaftNode = raft::Node<ReplicatedWal>;
 
 impl Machine for Process {
-    type Config = Config;
-    type Durable = Disk;
-    type Write = Write;
+    type Config = ProcessConfig;
+    type Durable = BankDisk;
+    type Write = DiskWrite;
     type Message = Message;
     type Timer = Timer;
     type Request = Request;
     type Reply = Reply;
-    type Note = Noted<Note>;
+    type TraceEvent = NodeEvent<BankEvent>;
 
-    fn boot(config: &Config, disk: &Disk, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &ProcessConfig, disk: &BankDisk, ctx: &mut Context<'_, Self>) -> Self {
         match config {
-            Config::Node(setting) => {
-                let mut node = Node::new(setting, &disk.books, turn.now);
-                node.recover(turn);
+            ProcessConfig::Node(settings) => {
+                let mut node = BankNode::new(settings, &disk.state, ctx.now);
+                node.recover(ctx);
                 Self::Node(Box::new(node))
             }
-            Config::Member(setting, opening) => {
+            ProcessConfig::Member(settings, initial_state) => {
                 let blank = raft::Durable::blank();
                 let log = disk.log.as_deref().unwrap_or(&blank);
-                Self::Member(Box::new(Member::boot(setting, opening, log, turn)))
+                Self::Member(Box::new(GroupMember::boot(settings, initial_state, log, ctx)))
             }
-            Config::Clients(config) => {
-                let mut clients = Clients::boot(config, turn);
-                clients.start_own(&disk.books, turn);
+            ProcessConfig::Clients(config) => {
+                let mut clients = Clients::boot(config, ctx);
+                clients.start_local_coordinator(&disk.state, ctx);
                 Self::Clients(Box::new(clients))
             }
         }
     }
 
-    fn settle(disk: &mut Disk, write: Write) {
+    fn apply_write(disk: &mut BankDisk, write: DiskWrite) {
         match write {
-            Write::Line(line) => disk.books.read(&line),
-            Write::Raft(write) => {
-                write.settle(disk.log.get_or_insert_with(|| raft::Durable::blank().into()));
+            DiskWrite::Wal(entry) => disk.state.replay(&entry),
+            DiskWrite::Raft(write) => {
+                write.apply(disk.log.get_or_insert_with(|| raft::Durable::blank().into()));
             }
         }
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         if let Self::Clients(it) = self {
-            it.coordinate(&input, turn);
+            it.step_local_coordinator(&input, ctx);
         }
         match (self, input) {
-            (Self::Node(it), input) => it.step(input, turn),
-            (Self::Member(it), input) => it.step(input, turn),
-            (Self::Clients(it), Input::Message { from, message }) => it.hear(from, message, turn),
-            (Self::Clients(it), Input::Timer(timer)) => it.ring(timer, turn),
-            (Self::Clients(it), Input::Request { request, .. }) => it.obey(&request, turn),
+            (Self::Node(it), input) => it.step(input, ctx),
+            (Self::Member(it), input) => it.step(input, ctx),
+            (Self::Clients(it), Input::Message { from, message }) => {
+                it.on_message(from, message, ctx)
+            }
+            (Self::Clients(it), Input::Timer(timer)) => it.on_timer(timer, ctx),
+            (Self::Clients(it), Input::Request { request, .. }) => it.on_request(&request, ctx),
             (Self::Clients(_), Input::WriteFailed(_)) => {}
         }
     }
 
     /// A torn WAL record is discarded.
-    fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
+    fn tear_write(write: DiskWrite, rng: &mut Rng) -> Option<DiskWrite> {
         match write {
-            Write::Line(_) => None,
-            Write::Raft(write) => Log::tear(*write, rng).map(|rest| Write::Raft(Box::new(rest))),
+            DiskWrite::Wal(_) => None,
+            DiskWrite::Raft(write) => {
+                RaftNode::tear_write(*write, rng).map(|rest| DiskWrite::Raft(Box::new(rest)))
+            }
         }
     }
 
-    fn corrupt(disk: &mut Disk, rng: &mut Rng) -> bool {
-        disk.log.as_mut().is_some_and(|log| Log::corrupt(log, rng))
+    fn corrupt(disk: &mut BankDisk, rng: &mut Rng) -> bool {
+        disk.log.as_mut().is_some_and(|log| RaftNode::corrupt(log, rng))
     }
 
-    fn disk_bytes(disk: &Disk) -> u64 {
-        disk.books.bytes() + disk.log.as_ref().map_or(0, |log| log.bytes())
+    fn disk_bytes(disk: &BankDisk) -> u64 {
+        disk.state.bytes() + disk.log.as_ref().map_or(0, |log| log.bytes())
     }
 
     fn message_bytes(message: &Message) -> u64 {
         let legs = match message {
-            Message::Pay(transfer, _) => transfer.legs.len(),
-            Message::Prepare(work) | Message::Step(work) | Message::Undo(work) => work.legs.len(),
-            Message::Run(ordered) => ordered.transfer.legs.len(),
+            Message::Transfer(transfer, _) => transfer.legs.len(),
+            Message::Prepare(branch)
+            | Message::ExecuteStep(branch)
+            | Message::Compensate(branch) => branch.legs.len(),
+            Message::Execute(sequenced) => sequenced.transfer.legs.len(),
             Message::Raft(message) => return message.bytes(),
             _ => 0,
         };
-        HEAD + legs as u64 * ENTRY
+        HEADER_BYTES + legs as u64 * ACCOUNT_BYTES
     }
 
-    fn write_bytes(write: &Write) -> u64 {
+    fn write_bytes(write: &DiskWrite) -> u64 {
         match write {
-            Write::Line(line) => line.1.bytes(),
-            Write::Raft(write) => write.bytes(),
+            DiskWrite::Wal(entry) => entry.1.bytes(),
+            DiskWrite::Raft(write) => write.bytes(),
         }
     }
 }

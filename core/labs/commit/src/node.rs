@@ -1,146 +1,163 @@
 //! The state machine shared by participants, coordinators and the timestamp oracle. Each protocol's
 //! module adds its handlers.
 
-use super::books::{Books, Kept, Line};
 use super::bugs::Bug;
-use super::machine::{Process, Write};
-use super::message::{End, Message, Note, Purpose, Request, Timer, Transfer, Txn, What, Work};
-use super::open::{Open, Part, Phase};
-use super::sequencer::Ordered;
-use super::setting::Setting;
+use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant};
+use super::lock_wait::{LockPolicy, LockWaiter};
+use super::machine::{DiskWrite, Process};
+use super::message::{
+    AttemptId, BankEvent, BankEventKind, Message, Request, Timer, TimestampPurpose, Transfer,
+    TransferOutcome, TxnBranch,
+};
+use super::sequencer::SequencedTransfer;
+use super::settings::BankSettings;
 use super::snapshot::PendingRead;
 use super::spec::Protocol;
-use super::waiting::{Locking, Waiter};
+use super::wal::{DurableState, WalEntry, WalRecord};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::machine::{Input, Turn};
-use shardlab_base::{NodeId, Span, Time};
+use shardlab_base::machine::{Context, Input};
+use shardlab_base::{Duration, NodeId, Time};
 
 #[derive(Clone, Debug)]
-pub struct Node {
-    pub(super) setting: Rc<Setting>,
-    pub(super) books: Books,
+pub struct BankNode {
+    pub(super) settings: Rc<BankSettings>,
+    pub(super) state: DurableState,
     /// Transfers that this node coordinates.
-    pub(super) open: BTreeMap<Txn, Open>,
+    pub(super) active: BTreeMap<AttemptId, ActiveTransfer>,
     /// Boot time on a clock that is monotonic across crashes. In a Raft group, the term minus one.
-    life: Time,
+    incarnation: Time,
     /// Highest timestamp issued or seen in a vote.
-    pub(super) stamp: u64,
+    pub(super) last_timestamp: u64,
     /// Reads blocked on locks, by auditor.
-    pub(super) reads: BTreeMap<u32, PendingRead>,
-    pub(super) waiters: Vec<Waiter>,
+    pub(super) pending_reads: BTreeMap<u32, PendingRead>,
+    pub(super) waiters: Vec<LockWaiter>,
     /// Calvin: transfers received out of order, by their predecessor's sequence number.
-    pub(super) ahead: BTreeMap<u64, Rc<Ordered>>,
+    pub(super) reorder_buffer: BTreeMap<u64, Rc<SequencedTransfer>>,
     /// Calvin: whether each debited shard has sufficient funds.
-    pub(super) covered: BTreeMap<Txn, BTreeMap<NodeId, bool>>,
+    pub(super) read_results: BTreeMap<AttemptId, BTreeMap<NodeId, bool>>,
     /// Records collected since `begin_batch`.
-    batch: Option<Vec<Kept>>,
+    batch: Option<Vec<WalRecord>>,
     /// Parallel commits: prepare timestamps collected from other participants while in doubt.
-    pub(super) recalled: BTreeMap<Txn, BTreeMap<NodeId, u64>>,
+    pub(super) recovery_votes: BTreeMap<AttemptId, BTreeMap<NodeId, u64>>,
     /// Messages and forced writes since the last trace event.
-    spent: (u32, u32),
+    unreported_cost: (u32, u32),
 }
 
-pub(super) type Out<'t, 'a> = &'t mut Turn<'a, Process>;
+pub(super) type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 /// Timestamps that the oracle reserves per log write.
-const STAMPS: u64 = 1_000;
-const SOON: Span = Span::millis(1);
+const TIMESTAMP_BATCH: u64 = 1_000;
+const RECOVERY_DELAY: Duration = Duration::millis(1);
 
-impl Node {
-    pub(super) fn new(setting: &Rc<Setting>, held: &Books, life: Time) -> Self {
-        let mut books = held.clone();
-        if setting.bugs.contains(&Bug::Amnesia) {
-            books.commits.clear();
-            books.sagas.clear();
-            books.ordered.clear();
+impl BankNode {
+    pub(super) fn new(
+        settings: &Rc<BankSettings>,
+        durable: &DurableState,
+        incarnation: Time,
+    ) -> Self {
+        let mut state = durable.clone();
+        if settings.bugs.contains(&Bug::Amnesia) {
+            state.unacked_commits.clear();
+            state.sagas.clear();
+            state.sequenced.clear();
         }
         Self {
-            setting: setting.clone(),
-            stamp: books.stamps,
-            books,
-            open: BTreeMap::new(),
-            life,
-            reads: BTreeMap::new(),
+            settings: settings.clone(),
+            last_timestamp: state.max_timestamp,
+            state,
+            active: BTreeMap::new(),
+            incarnation,
+            pending_reads: BTreeMap::new(),
             waiters: Vec::new(),
-            ahead: BTreeMap::new(),
-            covered: BTreeMap::new(),
+            reorder_buffer: BTreeMap::new(),
+            read_results: BTreeMap::new(),
             batch: None,
-            recalled: BTreeMap::new(),
-            spent: (0, 0),
+            recovery_votes: BTreeMap::new(),
+            unreported_cost: (0, 0),
         }
     }
 
     /// Resumes the unfinished transfers in the durable state.
-    pub(super) fn recover(&mut self, turn: Out<'_, '_>) {
-        let books = &self.books;
-        for txn in books.promises.keys() {
-            turn.arm(Timer::Doubt(*txn), SOON);
+    pub(super) fn recover(&mut self, ctx: Ctx<'_, '_>) {
+        let state = &self.state;
+        for txn in state.prepared.keys() {
+            ctx.set_timer(Timer::InDoubt(*txn), RECOVERY_DELAY);
         }
-        for txn in books.commits.keys().chain(books.sagas.keys()).chain(books.ordered.keys()) {
-            turn.arm(Timer::Waited(*txn), SOON);
+        for txn in
+            state.unacked_commits.keys().chain(state.sagas.keys()).chain(state.sequenced.keys())
+        {
+            ctx.set_timer(Timer::CoordinatorTimeout(*txn), RECOVERY_DELAY);
         }
-        self.reopen_sagas();
-        for ordered in self.books.ordered.clone().values() {
-            self.open_ordered(ordered);
+        self.recover_sagas();
+        for sequenced in self.state.sequenced.clone().values() {
+            self.activate_sequenced(sequenced);
         }
-        if self.setting.protocol.has_shares() {
-            self.reconcile_later(turn);
-            self.note_tally(turn);
+        if self.settings.protocol.has_shares() {
+            self.schedule_gossip(ctx);
+            self.emit_share_summary(ctx);
         }
     }
 
-    pub(super) fn step(&mut self, input: Input<Process>, turn: Out<'_, '_>) {
+    pub(super) fn step(&mut self, input: Input<Process>, ctx: Ctx<'_, '_>) {
         match input {
-            Input::Message { from, message } => self.hear(from, message, turn),
-            Input::Timer(timer) => self.ring(timer, turn),
-            Input::Request { request: Request::Resolve(commit), .. } => self.resolve(commit, turn),
+            Input::Message { from, message } => self.on_message(from, message, ctx),
+            Input::Timer(timer) => self.on_timer(timer, ctx),
+            Input::Request { request: Request::Resolve(commit), .. } => {
+                self.resolve_heuristically(commit, ctx)
+            }
             Input::Request { .. } => {}
-            Input::WriteFailed(_) => turn.halt(),
+            Input::WriteFailed(_) => ctx.halt(),
         }
-        self.serve_reads(turn);
+        self.serve_reads(ctx);
     }
 
     #[must_use]
-    pub fn books(&self) -> &Books {
-        &self.books
+    pub fn state(&self) -> &DurableState {
+        &self.state
     }
 
-    pub fn open(&self) -> impl Iterator<Item = &Open> {
-        self.open.values()
+    pub fn active(&self) -> impl Iterator<Item = &ActiveTransfer> {
+        self.active.values()
     }
 
-    pub(super) fn has(&self, bug: Bug) -> bool {
-        self.setting.bugs.contains(&bug)
+    pub(super) fn has_bug(&self, bug: Bug) -> bool {
+        self.settings.bugs.contains(&bug)
     }
 
-    pub(super) fn send(&mut self, to: NodeId, message: Message, turn: Out<'_, '_>) {
-        self.spent.0 += u32::from(to != turn.id && message.is_of_protocol());
-        turn.send(to, message);
+    pub(super) fn send(&mut self, to: NodeId, message: Message, ctx: Ctx<'_, '_>) {
+        self.unreported_cost.0 += u32::from(to != ctx.id && message.is_protocol_message());
+        ctx.send(to, message);
     }
 
-    pub(super) fn answer(&mut self, client: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) {
-        self.send(client, Message::Answer(txn, end, self.life), turn);
+    pub(super) fn respond(
+        &mut self,
+        client: NodeId,
+        txn: AttemptId,
+        outcome: TransferOutcome,
+        ctx: Ctx<'_, '_>,
+    ) {
+        self.send(client, Message::Response(txn, outcome, self.incarnation), ctx);
     }
 
     /// Logs a record and counts it as a forced write. Later effects of this step wait until it is
     /// durable.
-    pub(super) fn force(&mut self, kept: Kept, turn: Out<'_, '_>) {
-        self.spent.1 += 1;
-        self.jot(kept, turn);
+    pub(super) fn log_forced(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
+        self.unreported_cost.1 += 1;
+        self.log_unforced(record, ctx);
     }
 
     /// Logs a record without counting it toward protocol cost. Later effects of this step still
     /// wait for it.
-    pub(super) fn jot(&mut self, kept: Kept, turn: Out<'_, '_>) {
+    pub(super) fn log_unforced(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
         if let Some(batch) = &mut self.batch {
-            self.books.write(&kept);
-            return batch.push(kept);
+            self.state.apply(&record);
+            return batch.push(record);
         }
-        let line = Line(self.books.lines, kept);
-        self.books.read(&line);
-        turn.save(Write::Line(line));
+        let entry = WalEntry(self.state.next_lsn, record);
+        self.state.replay(&entry);
+        ctx.persist(DiskWrite::Wal(entry));
     }
 
     /// Starts collecting records into one write. A second write in one step could be overtaken by a
@@ -149,192 +166,253 @@ impl Node {
         self.batch = Some(Vec::new());
     }
 
-    pub(super) fn end_batch(&mut self, turn: Out<'_, '_>) {
+    pub(super) fn end_batch(&mut self, ctx: Ctx<'_, '_>) {
         if let Some(all) = self.batch.take().filter(|all| !all.is_empty()) {
-            turn.save(Write::Line(Line(self.books.lines, Kept::All(all.into()))));
-            self.books.lines += 1;
+            ctx.persist(DiskWrite::Wal(WalEntry(
+                self.state.next_lsn,
+                WalRecord::Batch(all.into()),
+            )));
+            self.state.next_lsn += 1;
         }
     }
 
-    pub(super) fn note(&mut self, txn: Txn, what: What, turn: Out<'_, '_>) {
-        let (sent, forced) = core::mem::take(&mut self.spent);
-        turn.note(Note { txn, what, sent, forced });
+    pub(super) fn emit(&mut self, txn: AttemptId, kind: BankEventKind, ctx: Ctx<'_, '_>) {
+        let (messages, forced_writes) = core::mem::take(&mut self.unreported_cost);
+        ctx.trace(BankEvent { txn, kind, messages, forced_writes });
     }
 
     /// Returns one branch per shard, in leg order. `decider` defaults to the first shard.
-    pub(super) fn parts(
+    pub(super) fn split_by_shard(
         &self,
         transfer: &Transfer,
         decider: Option<NodeId>,
-        start: u64,
-    ) -> Vec<Part> {
-        let shards = self.setting.shards_of(&transfer.legs);
+        start_ts: u64,
+    ) -> Vec<Participant> {
+        let shards = self.settings.shards_of(&transfer.legs);
         let Some(decider) = decider.or_else(|| shards.first().copied()) else { return Vec::new() };
         let all: Rc<[NodeId]> = shards.as_slice().into();
-        let part = |shard: &NodeId| {
-            let own = transfer.legs.iter().filter(|leg| self.setting.shard_of(leg) == *shard);
-            let legs = own.copied().collect();
+        let participant = |shard: &NodeId| {
+            let local_legs =
+                transfer.legs.iter().filter(|leg| self.settings.shard_of(leg) == *shard);
+            let legs = local_legs.copied().collect();
             (
                 *shard,
-                Rc::new(Work { txn: transfer.txn, legs, decider, shards: all.clone(), start }),
+                Rc::new(TxnBranch {
+                    txn: transfer.txn,
+                    legs,
+                    decider,
+                    shards: all.clone(),
+                    start_ts,
+                }),
                 false,
             )
         };
-        shards.iter().map(part).collect()
+        shards.iter().map(participant).collect()
     }
 
     /// Prepares all participants, or only the next one under ordered locking and for migrations.
-    pub(super) fn ask_all(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get_mut(&txn) else { return };
-        open.phase = Phase::Voting;
-        let mut parts = open.parts.clone();
-        if txn.is_move() {
-            parts.retain(|part| !part.2);
-            parts.truncate(1);
-        } else if self.setting.locking == Locking::InOrder {
-            let next = parts.iter().filter(|part| !part.2).map(|part| part.0).min();
-            parts.retain(|part| Some(part.0) == next);
+    pub(super) fn send_prepares(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.get_mut(&txn) else { return };
+        active.phase = CoordinatorPhase::Voting;
+        let mut participants = active.participants.clone();
+        if txn.is_migration() {
+            participants.retain(|participant| !participant.2);
+            participants.truncate(1);
+        } else if self.settings.locking == LockPolicy::Ordered {
+            let next = participants
+                .iter()
+                .filter(|participant| !participant.2)
+                .map(|participant| participant.0)
+                .min();
+            participants.retain(|participant| Some(participant.0) == next);
         }
-        for (shard, work, _) in parts {
-            self.send(shard, Message::Prepare(work), turn);
+        for (shard, branch, _) in participants {
+            self.send(shard, Message::Prepare(branch), ctx);
         }
-        turn.arm(Timer::Waited(txn), self.setting.timeout);
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
-    fn hear_vote(&mut self, from: NodeId, txn: Txn, (end, stamp): (End, u64), turn: Out<'_, '_>) {
-        self.stamp = self.stamp.max(stamp);
-        if self.setting.protocol == Protocol::Parallel {
-            self.vote_parallel(from, txn, (end, stamp), turn);
-        } else if self.vote(from, txn, end, turn) {
-            self.stamp_commit(txn, turn);
+    fn on_vote(
+        &mut self,
+        from: NodeId,
+        txn: AttemptId,
+        (outcome, timestamp): (TransferOutcome, u64),
+        ctx: Ctx<'_, '_>,
+    ) {
+        self.last_timestamp = self.last_timestamp.max(timestamp);
+        if self.settings.protocol == Protocol::Parallel {
+            self.on_parallel_vote(from, txn, (outcome, timestamp), ctx);
+        } else if self.record_vote(from, txn, outcome, ctx) {
+            self.assign_commit_timestamp(txn, ctx);
         }
     }
 
     /// Returns true once all participants have voted yes. A no vote aborts the transfer.
-    pub(super) fn vote(&mut self, from: NodeId, txn: Txn, end: End, turn: Out<'_, '_>) -> bool {
-        let Some(open) = self.open.get_mut(&txn).filter(|open| open.phase == Phase::Voting) else {
+    pub(super) fn record_vote(
+        &mut self,
+        from: NodeId,
+        txn: AttemptId,
+        outcome: TransferOutcome,
+        ctx: Ctx<'_, '_>,
+    ) -> bool {
+        let Some(active) =
+            self.active.get_mut(&txn).filter(|active| active.phase == CoordinatorPhase::Voting)
+        else {
             return false;
         };
-        if end != End::Committed {
-            self.give_up(txn, end, turn);
+        if outcome != TransferOutcome::Committed {
+            self.abort(txn, outcome, ctx);
             return false;
         }
-        let is_new = open.parts.iter().any(|part| part.0 == from && !part.2);
-        for part in &mut open.parts {
-            part.2 |= part.0 == from;
+        let is_new =
+            active.participants.iter().any(|participant| participant.0 == from && !participant.2);
+        for participant in &mut active.participants {
+            participant.2 |= participant.0 == from;
         }
-        let is_last = open.parts.iter().all(|part| part.2);
-        let in_turn = self.setting.locking == Locking::InOrder || txn.is_move();
-        if is_new && !is_last && in_turn {
-            self.ask_all(txn, turn);
+        let is_last = active.participants.iter().all(|participant| participant.2);
+        let is_sequential = self.settings.locking == LockPolicy::Ordered || txn.is_migration();
+        if is_new && !is_last && is_sequential {
+            self.send_prepares(txn, ctx);
         }
         is_last
     }
 
     /// Aborts a transfer if it is still active.
-    pub(super) fn give_up(&mut self, txn: Txn, why: End, turn: Out<'_, '_>) {
-        let Some(open) = self.open.remove(&txn) else { return };
-        turn.disarm(Timer::Waited(txn));
-        for (shard, ..) in open.parts {
-            self.send(shard, Message::Decide(txn, false, 0), turn);
+    pub(super) fn abort(&mut self, txn: AttemptId, reason: TransferOutcome, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.remove(&txn) else { return };
+        ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
+        for (shard, ..) in active.participants {
+            self.send(shard, Message::Decision(txn, false, 0), ctx);
         }
-        self.answer(open.from, txn, why, turn);
-        self.note(txn, What::Decided(false), turn);
+        self.respond(active.client, txn, reason, ctx);
+        self.emit(txn, BankEventKind::Decided(false), ctx);
     }
 
-    fn give_stamp(&mut self, to: NodeId, txn: Txn, purpose: Purpose, turn: Out<'_, '_>) {
-        self.stamp += 1;
-        if self.stamp > self.books.stamps {
-            self.jot(Kept::Stamps(self.stamp + STAMPS), turn);
+    fn issue_timestamp(
+        &mut self,
+        to: NodeId,
+        txn: AttemptId,
+        purpose: TimestampPurpose,
+        ctx: Ctx<'_, '_>,
+    ) {
+        self.last_timestamp += 1;
+        if self.last_timestamp > self.state.max_timestamp {
+            self.log_unforced(WalRecord::MaxTimestamp(self.last_timestamp + TIMESTAMP_BATCH), ctx);
         } else {
             // The reservation covering this timestamp may not be durable yet.
-            turn.fence();
+            ctx.fence();
         }
-        turn.send(to, Message::Stamped(txn, self.stamp, purpose));
+        ctx.send(to, Message::Timestamp(txn, self.last_timestamp, purpose));
     }
 
     /// Handles a client request. One addressed to an earlier incarnation must not start afresh: it
     /// may already have run, and its votes and decisions may still be in flight.
-    fn pay(&mut self, from: NodeId, transfer: Rc<Transfer>, life: Time, turn: Out<'_, '_>) {
+    fn on_transfer(
+        &mut self,
+        from: NodeId,
+        transfer: Rc<Transfer>,
+        incarnation: Time,
+        ctx: Ctx<'_, '_>,
+    ) {
         // A deposed leader ignores requests addressed to a successor.
-        if life > self.life || !self.books.begin(transfer.txn) {
+        if incarnation > self.incarnation || !self.state.try_begin(transfer.txn) {
             return;
         }
-        match self.setting.protocol {
+        match self.settings.protocol {
             // Votes are durable and final, so collecting them again is safe.
-            Protocol::Parallel => self.begin(from, transfer, turn),
-            Protocol::Percolator => self.begin_stamped(from, transfer, life == self.life, turn),
+            Protocol::Parallel => self.begin_two_phase(from, transfer, ctx),
+            Protocol::Percolator => {
+                self.begin_percolator(from, transfer, incarnation == self.incarnation, ctx)
+            }
             // A transfer that took effect would be in the log, and was deduplicated above.
-            _ if life != self.life => self.answer(from, transfer.txn, End::Fallen, turn),
-            Protocol::TwoPhase => self.begin(from, transfer, turn),
-            Protocol::Saga | Protocol::Queued => self.begin_saga(from, transfer, turn),
-            Protocol::Calvin => self.sequence(from, transfer, turn),
-            Protocol::Escrow | Protocol::Counters => self.sell(from, &transfer, turn),
+            _ if incarnation != self.incarnation => {
+                self.respond(from, transfer.txn, TransferOutcome::CoordinatorRestarted, ctx)
+            }
+            Protocol::TwoPhase => self.begin_two_phase(from, transfer, ctx),
+            Protocol::Saga | Protocol::Queued => self.begin_saga(from, transfer, ctx),
+            Protocol::Calvin => self.sequence(from, transfer, ctx),
+            Protocol::Escrow | Protocol::Counters => self.withdraw(from, &transfer, ctx),
         }
     }
 
-    pub(super) fn hear(&mut self, from: NodeId, message: Message, turn: Out<'_, '_>) {
+    pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: Ctx<'_, '_>) {
         match message {
-            Message::Pay(transfer, life) => self.pay(from, transfer, life, turn),
-            Message::Vote(txn, end) => self.hear_vote(from, txn, (end, 0), turn),
-            Message::VoteAt(txn, end, stamp) => self.hear_vote(from, txn, (end, stamp), turn),
-            Message::Leaves(txn, balance, stamp) => self.leaves(from, txn, (balance, stamp), turn),
-            Message::Done(txn, ok) => match self.setting.protocol {
-                Protocol::Percolator => self.primary_done(from, txn, ok, turn),
-                Protocol::Calvin => self.ran(from, txn, ok, turn),
-                _ => self.confirmed(from, txn, turn),
-            },
-            Message::Doubt(txn) => match self.setting.protocol {
-                Protocol::Percolator => self.primary_asked(from, txn, turn),
-                _ => self.asked(from, txn, turn),
-            },
-            Message::Prepare(work) => self.prepare(from, &work, turn),
-            Message::Decide(txn, commit, stamp) => self.decide(from, txn, (commit, stamp), turn),
-            Message::Step(work) => self.do_step(from, &work, turn),
-            Message::Undo(work) => self.undo_step(from, &work, turn),
-            Message::Stepped(step, end) => self.stepped(step, end, turn),
-            Message::Undone(step) => self.undone(step, turn),
-            Message::Recall(txn) => self.recall(from, txn, turn),
-            Message::Stamp(txn, _) if self.setting.protocol == Protocol::Calvin => {
-                self.give_cut(from, txn, turn);
+            Message::Transfer(transfer, incarnation) => {
+                self.on_transfer(from, transfer, incarnation, ctx)
             }
-            Message::Stamp(txn, purpose) => self.give_stamp(from, txn, purpose, turn),
-            Message::Stamped(txn, stamp, purpose) => {
+            Message::Vote(txn, outcome) => self.on_vote(from, txn, (outcome, 0), ctx),
+            Message::VoteAt(txn, outcome, timestamp) => {
+                self.on_vote(from, txn, (outcome, timestamp), ctx)
+            }
+            Message::MigrationVote(txn, balance, timestamp) => {
+                self.on_migration_vote(from, txn, (balance, timestamp), ctx)
+            }
+            Message::Ack(txn, ok) => match self.settings.protocol {
+                Protocol::Percolator => self.on_percolator_ack(from, txn, ok, ctx),
+                Protocol::Calvin => self.on_calvin_ack(from, txn, ok, ctx),
+                _ => self.on_commit_ack(from, txn, ctx),
+            },
+            Message::QueryOutcome(txn) => match self.settings.protocol {
+                Protocol::Percolator => self.on_primary_query(from, txn, ctx),
+                _ => self.on_outcome_query(from, txn, ctx),
+            },
+            Message::Prepare(branch) => self.prepare(from, &branch, ctx),
+            Message::Decision(txn, commit, timestamp) => {
+                self.on_decision(from, txn, (commit, timestamp), ctx)
+            }
+            Message::ExecuteStep(branch) => self.execute_step(from, &branch, ctx),
+            Message::Compensate(branch) => self.compensate_step(from, &branch, ctx),
+            Message::StepResult(step, outcome) => self.on_step_result(step, outcome, ctx),
+            Message::Compensated(step) => self.on_compensated(step, ctx),
+            Message::QueryVote(txn) => self.on_vote_query(from, txn, ctx),
+            Message::GetTimestamp(txn, _) if self.settings.protocol == Protocol::Calvin => {
+                self.send_read_positions(from, txn, ctx);
+            }
+            Message::GetTimestamp(txn, purpose) => self.issue_timestamp(from, txn, purpose, ctx),
+            Message::Timestamp(txn, timestamp, purpose) => {
                 // The oracle emits no events, so its reply is counted here.
-                self.spent.0 += 1;
-                self.stamped(txn, stamp, purpose, turn);
+                self.unreported_cost.0 += 1;
+                self.on_timestamp(txn, timestamp, purpose, ctx);
             }
-            Message::Read(query) => self.read(from, *query, turn),
-            Message::Run(ordered) => self.enqueue(ordered, turn),
-            Message::Covered(txn, has) => self.hear_read(from, txn, has, turn),
-            Message::Reread(txn) => self.reread(from, txn, turn),
-            Message::Counters(counters) => self.reconcile(from, *counters, turn),
-            Message::Answer(..) | Message::Sum(_) | Message::TooOld(_) | Message::Cut(..) => {}
-            Message::Raft(_) | Message::Leader(_) | Message::Elsewhere(..) => {}
+            Message::Read(query) => self.on_audit_read(from, *query, ctx),
+            Message::Execute(sequenced) => self.enqueue(sequenced, ctx),
+            Message::ReadResult(txn, has_funds) => self.on_read_result(from, txn, has_funds, ctx),
+            Message::QueryReadResult(txn) => self.resend_read_result(from, txn, ctx),
+            Message::Counters(counters) => self.reconcile(from, *counters, ctx),
+            Message::Response(..)
+            | Message::Sum(_)
+            | Message::SnapshotTooOld(_)
+            | Message::ReadPositions(..) => {}
+            Message::Raft(_) | Message::NewLeader(_) | Message::Redirect(..) => {}
         }
     }
 
-    fn ring(&mut self, timer: Timer, turn: Out<'_, '_>) {
+    fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
         match timer {
-            Timer::Doubt(txn) => self.doubt(txn, turn),
-            Timer::Waited(txn) => self.time_out(txn, turn),
-            Timer::Wake => self.wake(turn),
-            Timer::Reconcile => self.gossip(turn),
-            Timer::Next(_) | Timer::Again(_) | Timer::Silent(_) | Timer::Audit(_) => {}
+            Timer::InDoubt(txn) => self.on_in_doubt_timeout(txn, ctx),
+            Timer::CoordinatorTimeout(txn) => self.on_coordinator_timeout(txn, ctx),
+            Timer::WakeWaiters => self.wake_next_waiter(ctx),
+            Timer::Gossip => self.gossip(ctx),
+            Timer::NextTransfer(_)
+            | Timer::Retry(_)
+            | Timer::ClientTimeout(_)
+            | Timer::Audit(_) => {}
             Timer::Raft(_) => {}
         }
     }
 
-    fn time_out(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        if let Some(Phase::Waiting(stamp)) = self.open.get(&txn).map(|open| open.phase) {
-            return self.wait_out(txn, stamp, turn);
+    fn on_coordinator_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        if let Some(CoordinatorPhase::CommitWait(timestamp)) =
+            self.active.get(&txn).map(|active| active.phase)
+        {
+            return self.commit_after_wait(txn, timestamp, ctx);
         }
-        match self.setting.protocol {
-            Protocol::TwoPhase => self.waited(txn, turn),
-            Protocol::Percolator => self.waited_stamped(txn, turn),
-            Protocol::Parallel => self.waited_parallel(txn, turn),
-            Protocol::Saga | Protocol::Queued => self.waited_saga(txn, turn),
-            Protocol::Calvin => self.send_ordered(txn, turn),
+        match self.settings.protocol {
+            Protocol::TwoPhase => self.on_two_phase_timeout(txn, ctx),
+            Protocol::Percolator => self.on_percolator_timeout(txn, ctx),
+            Protocol::Parallel => self.on_parallel_timeout(txn, ctx),
+            Protocol::Saga | Protocol::Queued => self.on_saga_timeout(txn, ctx),
+            Protocol::Calvin => self.send_sequenced(txn, ctx),
             Protocol::Escrow | Protocol::Counters => {}
         }
     }

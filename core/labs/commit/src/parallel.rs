@@ -11,105 +11,119 @@
 //! stages a record with a preselected timestamp and falls back to the slow path if a write is
 //! pushed above it.
 
-use super::books::{Books, Kept};
-use super::message::{End, Message, Timer, Txn, What, Work};
-use super::node::{Node, Out};
+use super::message::{AttemptId, BankEventKind, Message, Timer, TransferOutcome, TxnBranch};
+use super::node::{BankNode, Ctx};
+use super::wal::{DurableState, WalRecord};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-impl Books {
+impl DurableState {
     /// The prepare or commit timestamp; 0 if there is neither.
-    pub(super) fn logged_stamp(&self, txn: Txn) -> u64 {
-        let promised = self.promises.get(&txn).map(|it| it.stamp);
-        promised.or_else(|| *self.outcomes.get(&txn)?).unwrap_or(0)
+    pub(super) fn logged_timestamp(&self, txn: AttemptId) -> u64 {
+        let prepare_ts = self.prepared.get(&txn).map(|it| it.min_commit_ts);
+        prepare_ts.or_else(|| *self.outcomes.get(&txn)?).unwrap_or(0)
     }
 }
 
-impl Node {
+impl BankNode {
     /// Handles a vote at the coordinator or at a recovering participant.
-    pub(super) fn vote_parallel(
+    pub(super) fn on_parallel_vote(
         &mut self,
         from: NodeId,
-        txn: Txn,
-        (end, stamp): (End, u64),
-        turn: Out<'_, '_>,
+        txn: AttemptId,
+        (outcome, timestamp): (TransferOutcome, u64),
+        ctx: Ctx<'_, '_>,
     ) {
-        let Some(open) = self.open.get_mut(&txn) else {
-            return self.recalled(from, txn, (end, stamp), turn);
+        let Some(active) = self.active.get_mut(&txn) else {
+            return self.on_recovery_vote(from, txn, (outcome, timestamp), ctx);
         };
-        open.stamp = open.stamp.max(stamp);
-        if self.vote(from, txn, end, turn) {
-            self.commit_unlogged(txn, turn);
+        active.commit_ts = active.commit_ts.max(timestamp);
+        if self.record_vote(from, txn, outcome, ctx) {
+            self.commit_implicitly(txn, ctx);
         }
     }
 
-    fn commit_unlogged(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        let Some(open) = self.open.remove(&txn) else { return };
-        turn.disarm(Timer::Waited(txn));
-        self.answer(open.from, txn, End::Committed, turn);
-        for (shard, ..) in open.parts {
-            self.send(shard, Message::Decide(txn, true, open.stamp), turn);
+    fn commit_implicitly(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.remove(&txn) else { return };
+        ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
+        self.respond(active.client, txn, TransferOutcome::Committed, ctx);
+        for (shard, ..) in active.participants {
+            self.send(shard, Message::Decision(txn, true, active.commit_ts), ctx);
         }
-        self.note(txn, What::Decided(true), turn);
+        self.emit(txn, BankEventKind::Decided(true), ctx);
     }
 
-    pub(super) fn waited_parallel(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get(&txn) else { return };
-        let missing: Vec<NodeId> =
-            open.parts.iter().filter(|part| !part.2).map(|part| part.0).collect();
+    pub(super) fn on_parallel_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.get(&txn) else { return };
+        let missing: Vec<NodeId> = active
+            .participants
+            .iter()
+            .filter(|participant| !participant.2)
+            .map(|participant| participant.0)
+            .collect();
         for shard in missing {
-            self.send(shard, Message::Recall(txn), turn);
+            self.send(shard, Message::QueryVote(txn), ctx);
         }
-        turn.arm(Timer::Waited(txn), self.setting.timeout);
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
     /// Repeats this shard's vote, or durably aborts if it has not prepared.
-    pub(super) fn recall(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
-        let has = self.books.promises.contains_key(&txn);
-        let end = match self.books.outcomes.get(&txn) {
-            _ if has => End::Committed,
-            Some(Some(_)) => End::Committed,
-            Some(None) => End::Late,
+    pub(super) fn on_vote_query(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let is_prepared = self.state.prepared.contains_key(&txn);
+        let outcome = match self.state.outcomes.get(&txn) {
+            _ if is_prepared => TransferOutcome::Committed,
+            Some(Some(_)) => TransferOutcome::Committed,
+            Some(None) => TransferOutcome::Expired,
             None => {
-                self.force(Kept::Dropped(txn, true), turn);
-                End::Late
+                self.log_forced(WalRecord::Aborted(txn, true), ctx);
+                TransferOutcome::Expired
             }
         };
         // The record behind this vote may not be durable yet.
-        turn.fence();
-        self.send_vote(from, txn, end, turn);
+        ctx.fence();
+        self.send_vote(from, txn, outcome, ctx);
     }
 
-    pub(super) fn ask_others(&mut self, work: &Work, turn: Out<'_, '_>) {
-        let txn = work.txn;
-        turn.arm(Timer::Doubt(txn), self.setting.timeout);
-        if self.open.contains_key(&txn) {
+    pub(super) fn query_participants(&mut self, branch: &TxnBranch, ctx: Ctx<'_, '_>) {
+        let txn = branch.txn;
+        ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout);
+        if self.active.contains_key(&txn) {
             // This node is also the coordinator, which already queries.
             return;
         }
-        let own = turn.id;
-        if *work.shards == [own] {
+        let this_node = ctx.id;
+        if *branch.shards == [this_node] {
             // A sole participant's prepare implies the commit.
-            return self.recalled(own, txn, (End::Committed, 0), turn);
+            return self.on_recovery_vote(this_node, txn, (TransferOutcome::Committed, 0), ctx);
         }
-        for shard in work.shards.iter().filter(|shard| **shard != own) {
-            self.send(*shard, Message::Recall(txn), turn);
+        for shard in branch.shards.iter().filter(|shard| **shard != this_node) {
+            self.send(*shard, Message::QueryVote(txn), ctx);
         }
-        self.note(txn, What::Doubted, turn);
+        self.emit(txn, BankEventKind::InDoubt, ctx);
     }
 
-    fn recalled(&mut self, from: NodeId, txn: Txn, (end, stamp): (End, u64), turn: Out<'_, '_>) {
-        let Some(work) = self.books.promises.get(&txn).map(|it| it.work.clone()) else { return };
-        let known = self.recalled.entry(txn).or_default();
-        known.insert(from, stamp);
-        let others = work.shards.iter().filter(|shard| **shard != turn.id);
-        let all = others.clone().all(|shard| known.contains_key(shard));
-        if end == End::Committed && !all {
+    fn on_recovery_vote(
+        &mut self,
+        from: NodeId,
+        txn: AttemptId,
+        (outcome, timestamp): (TransferOutcome, u64),
+        ctx: Ctx<'_, '_>,
+    ) {
+        let Some(branch) = self.state.prepared.get(&txn).map(|it| it.branch.clone()) else {
+            return;
+        };
+        let votes = self.recovery_votes.entry(txn).or_default();
+        votes.insert(from, timestamp);
+        let others = branch.shards.iter().filter(|shard| **shard != ctx.id);
+        let all_voted = others.clone().all(|shard| votes.contains_key(shard));
+        if outcome == TransferOutcome::Committed && !all_voted {
             return;
         }
-        let stamp = known.values().copied().fold(self.books.logged_stamp(txn), u64::max);
-        if let Some(what) = self.end(txn, (end == End::Committed, stamp), turn) {
-            self.note(txn, what, turn);
+        let timestamp = votes.values().copied().fold(self.state.logged_timestamp(txn), u64::max);
+        if let Some(kind) =
+            self.finish_branch(txn, (outcome == TransferOutcome::Committed, timestamp), ctx)
+        {
+            self.emit(txn, kind, ctx);
         }
     }
 }

@@ -7,141 +7,191 @@
 //! In the paper, later transactions clean up abandoned locks. Here a secondary queries the primary
 //! on a timer, and the primary aborts expired locks.
 
-use super::books::Kept;
 use super::bugs::Bug;
-use super::message::{End, Message, Purpose, Timer, Transfer, Txn, What};
-use super::node::{Node, Out};
-use super::open::{Open, Phase};
+use super::coordinator::{ActiveTransfer, CoordinatorPhase};
+use super::message::{
+    AttemptId, BankEventKind, Message, Timer, TimestampPurpose, Transfer, TransferOutcome,
+};
+use super::node::{BankNode, Ctx};
+use super::wal::WalRecord;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-impl Node {
-    pub(super) fn begin_stamped(
+impl BankNode {
+    pub(super) fn begin_percolator(
         &mut self,
         from: NodeId,
         transfer: Rc<Transfer>,
         is_new: bool,
-        turn: Out<'_, '_>,
+        ctx: Ctx<'_, '_>,
     ) {
         let txn = transfer.txn;
-        let parts = if is_new { Vec::new() } else { self.parts(&transfer, None, 0) };
-        self.open.insert(txn, Open { transfer, from, parts, phase: Phase::Asking, stamp: 0 });
+        let participants =
+            if is_new { Vec::new() } else { self.split_by_shard(&transfer, None, 0) };
+        self.active.insert(
+            txn,
+            ActiveTransfer {
+                transfer,
+                client: from,
+                participants,
+                phase: CoordinatorPhase::QueryingPrimary,
+                commit_ts: 0,
+            },
+        );
         if is_new {
-            self.ask_stamp(txn, Phase::Starting, turn);
+            self.request_timestamp(txn, CoordinatorPhase::AwaitingStartTs, ctx);
         } else {
-            self.waited_stamped(txn, turn);
+            self.on_percolator_timeout(txn, ctx);
         }
     }
 
-    pub(super) fn ask_stamp(&mut self, txn: Txn, phase: Phase, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get_mut(&txn) else { return };
-        open.phase = phase;
-        let purpose = if phase == Phase::Starting { Purpose::Start } else { Purpose::Commit };
-        let Some(oracle) = self.setting.oracle else {
-            return self.stamped(txn, self.hybrid_now(turn.wall), purpose, turn);
+    pub(super) fn request_timestamp(
+        &mut self,
+        txn: AttemptId,
+        phase: CoordinatorPhase,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let Some(active) = self.active.get_mut(&txn) else { return };
+        active.phase = phase;
+        let purpose = if phase == CoordinatorPhase::AwaitingStartTs {
+            TimestampPurpose::Start
+        } else {
+            TimestampPurpose::Commit
         };
-        self.send(oracle, Message::Stamp(txn, purpose), turn);
-        turn.arm(Timer::Waited(txn), self.setting.timeout);
+        let Some(oracle) = self.settings.oracle else {
+            return self.on_timestamp(txn, self.hybrid_now(ctx.wall), purpose, ctx);
+        };
+        self.send(oracle, Message::GetTimestamp(txn, purpose), ctx);
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
-    pub(super) fn stamped(&mut self, txn: Txn, stamp: u64, purpose: Purpose, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get(&txn) else { return };
-        match open.phase {
-            Phase::Starting => {
-                let parts = self.parts(&open.transfer.clone(), None, stamp);
-                if let Some(open) = self.open.get_mut(&txn) {
-                    open.parts = parts;
+    pub(super) fn on_timestamp(
+        &mut self,
+        txn: AttemptId,
+        timestamp: u64,
+        purpose: TimestampPurpose,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let Some(active) = self.active.get(&txn) else { return };
+        match active.phase {
+            CoordinatorPhase::AwaitingStartTs => {
+                let participants = self.split_by_shard(&active.transfer.clone(), None, timestamp);
+                if let Some(active) = self.active.get_mut(&txn) {
+                    active.participants = participants;
                 }
-                self.ask_all(txn, turn);
+                self.send_prepares(txn, ctx);
             }
             // Ignore a duplicate of the start timestamp.
-            Phase::Stamping if purpose == Purpose::Commit => self.commit_at(txn, stamp, turn),
+            CoordinatorPhase::AwaitingCommitTs if purpose == TimestampPurpose::Commit => {
+                self.commit_at(txn, timestamp, ctx)
+            }
             _ => {}
         }
     }
 
-    pub(super) fn commit_stamped(&mut self, txn: Txn, stamp: u64, turn: Out<'_, '_>) {
-        let late = self.has(Bug::PrimaryLast);
-        let Some(open) = self.open.get_mut(&txn) else { return };
-        open.stamp = stamp;
-        let others = late && open.parts.len() > 1;
-        open.phase = if others { Phase::CommittingOthers } else { Phase::Committing };
-        self.tell_parts(txn, !others, turn);
-        turn.arm(Timer::Waited(txn), self.setting.timeout);
+    pub(super) fn commit_percolator(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
+        let primary_last = self.has_bug(Bug::PrimaryLast);
+        let Some(active) = self.active.get_mut(&txn) else { return };
+        active.commit_ts = timestamp;
+        let secondaries_first = primary_last && active.participants.len() > 1;
+        active.phase = if secondaries_first {
+            CoordinatorPhase::CommittingSecondaries
+        } else {
+            CoordinatorPhase::CommittingPrimary
+        };
+        self.send_commit(txn, !secondaries_first, ctx);
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
     /// Sends the commit to either the primary or the secondaries.
-    fn tell_parts(&mut self, txn: Txn, primary: bool, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get(&txn) else { return };
-        let stamp = open.stamp;
-        let shards: Vec<NodeId> = open.parts.iter().map(|part| part.0).collect();
-        let told = if primary { &shards[..1] } else { &shards[1..] };
-        for shard in told {
-            self.send(*shard, Message::Decide(txn, true, stamp), turn);
+    fn send_commit(&mut self, txn: AttemptId, primary: bool, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.get(&txn) else { return };
+        let timestamp = active.commit_ts;
+        let shards: Vec<NodeId> =
+            active.participants.iter().map(|participant| participant.0).collect();
+        let recipients = if primary { &shards[..1] } else { &shards[1..] };
+        for shard in recipients {
+            self.send(*shard, Message::Decision(txn, true, timestamp), ctx);
         }
     }
 
-    pub(super) fn primary_done(&mut self, from: NodeId, txn: Txn, ok: bool, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get_mut(&txn) else { return };
-        let client = open.from;
-        let is_primary = open.parts.first().is_some_and(|part| part.0 == from);
-        match open.phase {
-            Phase::CommittingOthers => {
-                open.phase = Phase::Committing;
-                self.tell_parts(txn, true, turn);
+    pub(super) fn on_percolator_ack(
+        &mut self,
+        from: NodeId,
+        txn: AttemptId,
+        committed: bool,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let Some(active) = self.active.get_mut(&txn) else { return };
+        let client = active.client;
+        let is_primary =
+            active.participants.first().is_some_and(|participant| participant.0 == from);
+        match active.phase {
+            CoordinatorPhase::CommittingSecondaries => {
+                active.phase = CoordinatorPhase::CommittingPrimary;
+                self.send_commit(txn, true, ctx);
             }
-            Phase::Committing if is_primary && ok => {
-                self.answer(client, txn, End::Committed, turn);
-                self.tell_parts(txn, false, turn);
-                self.note(txn, What::Decided(true), turn);
-                turn.disarm(Timer::Waited(txn));
-                self.open.remove(&txn);
+            CoordinatorPhase::CommittingPrimary if is_primary && committed => {
+                self.respond(client, txn, TransferOutcome::Committed, ctx);
+                self.send_commit(txn, false, ctx);
+                self.emit(txn, BankEventKind::Decided(true), ctx);
+                ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
+                self.active.remove(&txn);
             }
-            Phase::Asking if is_primary => {
-                let end = if ok { End::Committed } else { End::Fallen };
-                self.answer(client, txn, end, turn);
-                turn.disarm(Timer::Waited(txn));
-                self.open.remove(&txn);
+            CoordinatorPhase::QueryingPrimary if is_primary => {
+                let outcome = if committed {
+                    TransferOutcome::Committed
+                } else {
+                    TransferOutcome::CoordinatorRestarted
+                };
+                self.respond(client, txn, outcome, ctx);
+                ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
+                self.active.remove(&txn);
             }
-            Phase::Committing if is_primary => self.give_up(txn, End::Late, turn),
+            CoordinatorPhase::CommittingPrimary if is_primary => {
+                self.abort(txn, TransferOutcome::Expired, ctx)
+            }
             _ => {}
         }
     }
 
     /// At the primary: answers an outcome query from a secondary or a restarted coordinator.
-    pub(super) fn primary_asked(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
-        if self.books.promises.contains_key(&txn) {
+    pub(super) fn on_primary_query(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        if self.state.prepared.contains_key(&txn) {
             // Undecided. The primary's own timer aborts the transfer if no commit arrives.
             return;
         }
-        let outcome = self.books.outcomes.get(&txn).copied();
+        let outcome = self.state.outcomes.get(&txn).copied();
         match outcome {
             // Log a rollback so that a delayed prewrite cannot succeed.
-            None => self.force(Kept::Dropped(txn, true), turn),
-            Some(_) => turn.fence(),
+            None => self.log_forced(WalRecord::Aborted(txn, true), ctx),
+            Some(_) => ctx.fence(),
         }
-        let stamp = outcome.flatten();
-        let is_shard = from != turn.id && self.setting.shards.contains(&from);
-        let told = match is_shard {
-            true => Message::Decide(txn, stamp.is_some(), stamp.unwrap_or(0)),
-            false => Message::Done(txn, stamp.is_some()),
+        let timestamp = outcome.flatten();
+        let is_shard = from != ctx.id && self.settings.shards.contains(&from);
+        let reply = match is_shard {
+            true => Message::Decision(txn, timestamp.is_some(), timestamp.unwrap_or(0)),
+            false => Message::Ack(txn, timestamp.is_some()),
         };
-        self.send(from, told, turn);
+        self.send(from, reply, ctx);
     }
 
-    pub(super) fn waited_stamped(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get(&txn) else { return };
-        match open.phase {
-            Phase::Asking => {
-                let Some(primary) = open.parts.first().map(|part| part.0) else { return };
-                self.send(primary, Message::Doubt(txn), turn);
+    pub(super) fn on_percolator_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.get(&txn) else { return };
+        match active.phase {
+            CoordinatorPhase::QueryingPrimary => {
+                let Some(primary) = active.participants.first().map(|participant| participant.0)
+                else {
+                    return;
+                };
+                self.send(primary, Message::QueryOutcome(txn), ctx);
             }
             // The primary may have committed, so aborting is unsafe.
-            Phase::Committing => self.tell_parts(txn, true, turn),
-            Phase::CommittingOthers => self.tell_parts(txn, false, turn),
-            _ => return self.give_up(txn, End::Late, turn),
+            CoordinatorPhase::CommittingPrimary => self.send_commit(txn, true, ctx),
+            CoordinatorPhase::CommittingSecondaries => self.send_commit(txn, false, ctx),
+            _ => return self.abort(txn, TransferOutcome::Expired, ctx),
         }
-        turn.arm(Timer::Waited(txn), self.setting.timeout);
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 }

@@ -8,136 +8,171 @@
 //! fail, therefore run first, and only the last of them (the pivot) may also credit. A step with a
 //! credit is retried until it is answered.
 
-use super::books::Kept;
-use super::message::{End, Leg, Message, Step, Timer, Transfer, Txn, What, Work};
-use super::node::{Node, Out};
-use super::open::{Open, Part, Phase};
+use super::coordinator::{ActiveTransfer, CoordinatorPhase, Participant};
+use super::message::{
+    AttemptId, BankEventKind, Leg, Message, SagaStepId, Timer, Transfer, TransferOutcome, TxnBranch,
+};
+use super::node::{BankNode, Ctx};
 use super::spec::Protocol;
+use super::wal::WalRecord;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-fn takes(part: &Part) -> bool {
-    part.1.legs.iter().any(|leg| leg.by < 0)
+fn has_debit(step: &Participant) -> bool {
+    step.1.legs.iter().any(|leg| leg.delta < 0)
 }
 
 /// Moves the credits of all debiting shards but the last into separate final steps. Debiting shards
 /// already come first.
-fn order(mut parts: Vec<Part>) -> Vec<Part> {
-    let taking = parts.iter().filter(|part| takes(part)).count();
-    let mut later = Vec::new();
-    for (shard, work, _) in parts.iter_mut().take(taking.saturating_sub(1)) {
-        let (less, more): (Vec<Leg>, Vec<Leg>) = work.legs.iter().partition(|leg| leg.by < 0);
-        if !more.is_empty() {
-            let part = |legs: Vec<Leg>| Rc::new(Work { legs: legs.into(), ..(**work).clone() });
-            later.push((*shard, part(more), false));
-            *work = part(less);
+fn order_steps(mut steps: Vec<Participant>) -> Vec<Participant> {
+    let debit_steps = steps.iter().filter(|step| has_debit(step)).count();
+    let mut deferred_credits = Vec::new();
+    for (shard, branch, _) in steps.iter_mut().take(debit_steps.saturating_sub(1)) {
+        let (debits, credits): (Vec<Leg>, Vec<Leg>) =
+            branch.legs.iter().partition(|leg| leg.delta < 0);
+        if !credits.is_empty() {
+            let step =
+                |legs: Vec<Leg>| Rc::new(TxnBranch { legs: legs.into(), ..(**branch).clone() });
+            deferred_credits.push((*shard, step(credits), false));
+            *branch = step(debits);
         }
     }
-    parts.extend(later);
-    parts
+    steps.extend(deferred_credits);
+    steps
 }
 
-impl Node {
-    pub(super) fn begin_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, turn: Out<'_, '_>) {
-        self.force(Kept::Saga(from, transfer.clone()), turn);
+impl BankNode {
+    pub(super) fn begin_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, ctx: Ctx<'_, '_>) {
+        self.log_forced(WalRecord::SagaStarted(from, transfer.clone()), ctx);
         let txn = transfer.txn;
-        self.open_saga(from, transfer, Phase::Forward(0, false));
-        self.ask_step(txn, turn);
+        self.activate_saga(from, transfer, CoordinatorPhase::Executing(0, false));
+        self.send_current_step(txn, ctx);
     }
 
-    fn open_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, phase: Phase) {
-        let parts = order(self.parts(&transfer, None, 0));
-        self.open.insert(transfer.txn, Open { transfer, from, parts, phase, stamp: 0 });
+    fn activate_saga(&mut self, from: NodeId, transfer: Rc<Transfer>, phase: CoordinatorPhase) {
+        let steps = order_steps(self.split_by_shard(&transfer, None, 0));
+        self.active.insert(
+            transfer.txn,
+            ActiveTransfer { transfer, client: from, participants: steps, phase, commit_ts: 0 },
+        );
     }
 
-    pub(super) fn reopen_sagas(&mut self) {
-        for saga in self.books.sagas.clone().values() {
-            let back = saga.back.map(|(at, why)| Phase::Back(at, why));
-            let phase = back.unwrap_or(Phase::Forward(0, true));
-            self.open_saga(saga.from, saga.transfer.clone(), phase);
+    pub(super) fn recover_sagas(&mut self) {
+        for saga in self.state.sagas.clone().values() {
+            let compensating = saga
+                .compensation
+                .map(|(index, reason)| CoordinatorPhase::Compensating(index, reason));
+            let phase = compensating.unwrap_or(CoordinatorPhase::Executing(0, true));
+            self.activate_saga(saga.client, saga.transfer.clone(), phase);
         }
     }
 
-    fn ask_step(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get(&txn) else { return };
-        let (at, message): (usize, fn(_) -> Message) = match open.phase {
-            Phase::Back(at, _) => (at, Message::Undo),
-            Phase::Forward(at, _) => (at, Message::Step),
+    fn send_current_step(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.get(&txn) else { return };
+        let (index, message): (usize, fn(_) -> Message) = match active.phase {
+            CoordinatorPhase::Compensating(index, _) => (index, Message::Compensate),
+            CoordinatorPhase::Executing(index, _) => (index, Message::ExecuteStep),
             _ => return,
         };
-        let Some((shard, work, _)) = open.parts.get(at).cloned() else { return };
-        self.send(shard, message(work), turn);
-        turn.arm(Timer::Waited(txn), self.setting.timeout);
+        let Some((shard, branch, _)) = active.participants.get(index).cloned() else { return };
+        self.send(shard, message(branch), ctx);
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
-    fn is_at(&self, step: Step) -> Option<&Open> {
-        let open = self.open.get(&step.0)?;
-        let (Phase::Forward(at, _) | Phase::Back(at, _)) = open.phase else { return None };
-        open.parts.get(at).is_some_and(|part| part.1.step() == step).then_some(open)
+    fn saga_at_step(&self, step: SagaStepId) -> Option<&ActiveTransfer> {
+        let active = self.active.get(&step.0)?;
+        let (CoordinatorPhase::Executing(index, _) | CoordinatorPhase::Compensating(index, _)) =
+            active.phase
+        else {
+            return None;
+        };
+        active
+            .participants
+            .get(index)
+            .is_some_and(|part| part.1.step_id() == step)
+            .then_some(active)
     }
 
-    fn go(&mut self, txn: Txn, phase: Phase, turn: Out<'_, '_>) {
-        if let Some(open) = self.open.get_mut(&txn) {
-            open.phase = phase;
+    fn advance_saga(&mut self, txn: AttemptId, phase: CoordinatorPhase, ctx: Ctx<'_, '_>) {
+        if let Some(active) = self.active.get_mut(&txn) {
+            active.phase = phase;
         }
-        self.ask_step(txn, turn);
+        self.send_current_step(txn, ctx);
     }
 
     /// Compensates steps `index` down to 0. The decision is logged first, so that a stale success
     /// reply cannot resume the saga after a crash.
-    fn turn_back(&mut self, txn: Txn, at: usize, why: End, turn: Out<'_, '_>) {
-        self.force(Kept::Back(txn, at, why), turn);
-        self.go(txn, Phase::Back(at, why), turn);
+    fn start_compensation(
+        &mut self,
+        txn: AttemptId,
+        index: usize,
+        reason: TransferOutcome,
+        ctx: Ctx<'_, '_>,
+    ) {
+        self.log_forced(WalRecord::SagaAborted(txn, index, reason), ctx);
+        self.advance_saga(txn, CoordinatorPhase::Compensating(index, reason), ctx);
     }
 
-    pub(super) fn stepped(&mut self, step: Step, end: End, turn: Out<'_, '_>) {
-        let Some(open) = self.is_at(step) else { return };
+    pub(super) fn on_step_result(
+        &mut self,
+        step: SagaStepId,
+        outcome: TransferOutcome,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let Some(active) = self.saga_at_step(step) else { return };
         let txn = step.0;
-        let Phase::Forward(at, again) = open.phase else { return };
-        match end {
-            End::Committed if at + 1 == open.parts.len() => self.end_saga(txn, end, turn),
-            End::Committed => {
-                let is_taken = takes(&open.parts[at]) && !open.parts[at + 1..].iter().any(takes);
-                if is_taken && self.setting.protocol == Protocol::Queued {
-                    // The remaining steps cannot fail, so respond early.
-                    let client = open.from;
-                    self.answer(client, txn, end, turn);
-                }
-                self.go(txn, Phase::Forward(at + 1, again), turn);
+        let CoordinatorPhase::Executing(index, is_recovered) = active.phase else { return };
+        match outcome {
+            TransferOutcome::Committed if index + 1 == active.participants.len() => {
+                self.end_saga(txn, outcome, ctx)
             }
-            _ if at == 0 => self.end_saga(txn, end, turn),
-            _ => self.turn_back(txn, at - 1, end, turn),
+            TransferOutcome::Committed => {
+                let is_last_debit = has_debit(&active.participants[index])
+                    && !active.participants[index + 1..].iter().any(has_debit);
+                if is_last_debit && self.settings.protocol == Protocol::Queued {
+                    // The remaining steps cannot fail, so respond early.
+                    let client = active.client;
+                    self.respond(client, txn, outcome, ctx);
+                }
+                self.advance_saga(txn, CoordinatorPhase::Executing(index + 1, is_recovered), ctx);
+            }
+            _ if index == 0 => self.end_saga(txn, outcome, ctx),
+            _ => self.start_compensation(txn, index - 1, outcome, ctx),
         }
     }
 
-    pub(super) fn undone(&mut self, step: Step, turn: Out<'_, '_>) {
-        let Some(open) = self.is_at(step) else { return };
+    pub(super) fn on_compensated(&mut self, step: SagaStepId, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.saga_at_step(step) else { return };
         let txn = step.0;
-        match open.phase {
-            Phase::Back(0, why) => self.end_saga(txn, why, turn),
-            Phase::Back(at, why) => self.go(txn, Phase::Back(at - 1, why), turn),
+        match active.phase {
+            CoordinatorPhase::Compensating(0, reason) => self.end_saga(txn, reason, ctx),
+            CoordinatorPhase::Compensating(index, reason) => {
+                self.advance_saga(txn, CoordinatorPhase::Compensating(index - 1, reason), ctx)
+            }
             _ => {}
         }
     }
 
-    fn end_saga(&mut self, txn: Txn, end: End, turn: Out<'_, '_>) {
-        let Some(open) = self.open.remove(&txn) else { return };
-        turn.disarm(Timer::Waited(txn));
+    fn end_saga(&mut self, txn: AttemptId, outcome: TransferOutcome, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.remove(&txn) else { return };
+        ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
         // The response need not wait for the end record: replaying the steps yields the same
         // outcome.
-        self.answer(open.from, txn, end, turn);
-        self.note(txn, What::Decided(end == End::Committed), turn);
-        self.jot(Kept::Forgotten(txn), turn);
+        self.respond(active.client, txn, outcome, ctx);
+        self.emit(txn, BankEventKind::Decided(outcome == TransferOutcome::Committed), ctx);
+        self.log_unforced(WalRecord::Ended(txn), ctx);
     }
 
-    pub(super) fn waited_saga(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get(&txn) else { return };
-        match open.phase {
-            Phase::Forward(at, false) if open.parts[at].1.legs.iter().all(|leg| leg.by < 0) => {
-                self.turn_back(txn, at, End::Late, turn);
+    pub(super) fn on_saga_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.get(&txn) else { return };
+        match active.phase {
+            CoordinatorPhase::Executing(index, false)
+                if active.participants[index].1.legs.iter().all(|leg| leg.delta < 0) =>
+            {
+                self.start_compensation(txn, index, TransferOutcome::Expired, ctx);
             }
-            _ => self.ask_step(txn, turn),
+            _ => self.send_current_step(txn, ctx),
         }
     }
 }

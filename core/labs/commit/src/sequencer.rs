@@ -5,92 +5,116 @@
 //! the result. Calvin runs a sequencer per node and merges their batches by epoch; here there is
 //! one, and its disk does the batching.
 
-use super::books::Kept;
-use super::message::{End, Message, Timer, Transfer, Txn, What};
-use super::node::{Node, Out};
-use super::open::{Open, Phase};
+use super::coordinator::{ActiveTransfer, CoordinatorPhase};
+use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
+use super::node::{BankNode, Ctx};
+use super::wal::WalRecord;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-const OPEN_MAX: usize = 256;
+const MAX_IN_FLIGHT: usize = 256;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Ordered {
+pub struct SequencedTransfer {
     pub transfer: Rc<Transfer>,
     /// One-based position in the global order.
-    pub number: u64,
+    pub sequence: u64,
     /// Each participant with the sequence number of its previous transfer.
-    pub after: Vec<(NodeId, u64)>,
+    pub predecessors: Vec<(NodeId, u64)>,
     pub sequencer: NodeId,
 }
 
-impl Node {
-    fn last_on(&self, shard: NodeId) -> u64 {
-        self.books.last.get(&shard).copied().unwrap_or(0)
+impl BankNode {
+    fn last_sequence_on(&self, shard: NodeId) -> u64 {
+        self.state.last_sequence.get(&shard).copied().unwrap_or(0)
     }
 
-    pub(super) fn sequence(&mut self, from: NodeId, transfer: Rc<Transfer>, turn: Out<'_, '_>) {
+    pub(super) fn sequence(&mut self, from: NodeId, transfer: Rc<Transfer>, ctx: Ctx<'_, '_>) {
         let txn = transfer.txn;
-        if self.open.len() >= OPEN_MAX {
-            return self.answer(from, txn, End::Late, turn);
+        if self.active.len() >= MAX_IN_FLIGHT {
+            return self.respond(from, txn, TransferOutcome::Expired, ctx);
         }
-        let shards = self.setting.shards_of(&transfer.legs);
-        let after = shards.iter().map(|shard| (*shard, self.last_on(*shard))).collect();
-        let number = self.books.stamps + 1;
-        let ordered = Rc::new(Ordered { transfer, number, after, sequencer: turn.id });
-        self.open_ordered(&ordered);
-        self.force(Kept::Ordered(ordered), turn);
-        self.send_ordered(txn, turn);
-        self.note(txn, What::Sequenced(number), turn);
+        let shards = self.settings.shards_of(&transfer.legs);
+        let predecessors =
+            shards.iter().map(|shard| (*shard, self.last_sequence_on(*shard))).collect();
+        let sequence = self.state.max_timestamp + 1;
+        let sequenced =
+            Rc::new(SequencedTransfer { transfer, sequence, predecessors, sequencer: ctx.id });
+        self.activate_sequenced(&sequenced);
+        self.log_forced(WalRecord::Sequenced(sequenced), ctx);
+        self.send_sequenced(txn, ctx);
+        self.emit(txn, BankEventKind::Sequenced(sequence), ctx);
     }
 
-    pub(super) fn open_ordered(&mut self, ordered: &Ordered) {
-        let (transfer, from) = (ordered.transfer.clone(), self.setting.clients);
-        let parts = self.parts(&transfer, None, ordered.number);
-        self.open
-            .insert(transfer.txn, Open { transfer, from, parts, phase: Phase::Voting, stamp: 0 });
+    pub(super) fn activate_sequenced(&mut self, sequenced: &SequencedTransfer) {
+        let (transfer, from) = (sequenced.transfer.clone(), self.settings.clients);
+        let participants = self.split_by_shard(&transfer, None, sequenced.sequence);
+        self.active.insert(
+            transfer.txn,
+            ActiveTransfer {
+                transfer,
+                client: from,
+                participants,
+                phase: CoordinatorPhase::Voting,
+                commit_ts: 0,
+            },
+        );
     }
 
     /// Sends a transfer to the participants that have not acknowledged it.
-    pub(super) fn send_ordered(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        let ordered = self.books.ordered.get(&txn).cloned();
-        let (Some(ordered), Some(open)) = (ordered, self.open.get(&txn)) else { return };
-        for (shard, ..) in open.parts.clone().into_iter().filter(|part| !part.2) {
-            self.send(shard, Message::Run(ordered.clone()), turn);
+    pub(super) fn send_sequenced(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let sequenced = self.state.sequenced.get(&txn).cloned();
+        let (Some(sequenced), Some(active)) = (sequenced, self.active.get(&txn)) else { return };
+        for (shard, ..) in
+            active.participants.clone().into_iter().filter(|participant| !participant.2)
+        {
+            self.send(shard, Message::Execute(sequenced.clone()), ctx);
         }
-        turn.arm(Timer::Waited(txn), self.setting.timeout);
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
     /// Responds to the client, at most once.
-    pub(super) fn report(&mut self, txn: Txn, commit: bool, turn: Out<'_, '_>) {
-        let Some(open) = self.open.get_mut(&txn).filter(|it| it.phase == Phase::Voting) else {
+    pub(super) fn report_outcome(&mut self, txn: AttemptId, commit: bool, ctx: Ctx<'_, '_>) {
+        let Some(active) =
+            self.active.get_mut(&txn).filter(|it| it.phase == CoordinatorPhase::Voting)
+        else {
             return;
         };
-        open.phase = Phase::Answered;
-        let (client, end) = (open.from, if commit { End::Committed } else { End::Short });
-        self.answer(client, txn, end, turn);
-        self.note(txn, What::Decided(commit), turn);
+        active.phase = CoordinatorPhase::AwaitingAcks;
+        let (client, outcome) = (
+            active.client,
+            if commit { TransferOutcome::Committed } else { TransferOutcome::InsufficientFunds },
+        );
+        self.respond(client, txn, outcome, ctx);
+        self.emit(txn, BankEventKind::Decided(commit), ctx);
     }
 
-    pub(super) fn ran(&mut self, from: NodeId, txn: Txn, commit: bool, turn: Out<'_, '_>) {
-        self.report(txn, commit, turn);
-        let Some(open) = self.open.get_mut(&txn) else { return };
-        for part in &mut open.parts {
-            part.2 |= part.0 == from;
+    pub(super) fn on_calvin_ack(
+        &mut self,
+        from: NodeId,
+        txn: AttemptId,
+        commit: bool,
+        ctx: Ctx<'_, '_>,
+    ) {
+        self.report_outcome(txn, commit, ctx);
+        let Some(active) = self.active.get_mut(&txn) else { return };
+        for participant in &mut active.participants {
+            participant.2 |= participant.0 == from;
         }
-        if open.parts.iter().all(|part| part.2) {
-            self.open.remove(&txn);
-            self.covered.remove(&txn);
-            turn.disarm(Timer::Waited(txn));
-            self.jot(Kept::Forgotten(txn), turn);
+        if active.participants.iter().all(|participant| participant.2) {
+            self.active.remove(&txn);
+            self.read_results.remove(&txn);
+            ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
+            self.log_unforced(WalRecord::Ended(txn), ctx);
         }
     }
 
     /// Orders an audit after all transfers sequenced so far.
-    pub(super) fn give_cut(&self, to: NodeId, audit: Txn, turn: Out<'_, '_>) {
-        let cut = self.setting.shards.iter().map(|shard| self.last_on(*shard)).collect();
-        turn.fence();
-        turn.send(to, Message::Cut(audit, Rc::new(cut)));
+    pub(super) fn send_read_positions(&self, to: NodeId, audit: AttemptId, ctx: Ctx<'_, '_>) {
+        let positions =
+            self.settings.shards.iter().map(|shard| self.last_sequence_on(*shard)).collect();
+        ctx.fence();
+        ctx.send(to, Message::ReadPositions(audit, Rc::new(positions)));
     }
 }

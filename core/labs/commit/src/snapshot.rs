@@ -8,11 +8,11 @@
 //! above it after a crash. Production systems avoid that write with leases, which in turn rely on
 //! clocks.
 
-use super::books::{Books, Kept};
-use super::clock::Clock;
-use super::message::{Message, Txn};
-use super::node::{Node, Out};
+use super::clock::TimestampSource;
+use super::message::{AttemptId, Message};
+use super::node::{BankNode, Ctx};
 use super::spec::Protocol;
+use super::wal::{DurableState, WalRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -21,76 +21,85 @@ use shardlab_base::NodeId;
 pub const LATEST: u64 = u64::MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Query {
-    pub audit: Txn,
+pub struct AuditRead {
+    pub audit: AttemptId,
     /// Inclusive.
-    pub at: u64,
+    pub read_ts: u64,
     /// Commits above `read_ts` and up to this limit may have completed before the audit began.
-    pub limit: u64,
+    pub uncertainty_limit: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Subtotal {
     pub sum: i64,
     /// Number of writes included in `sum`.
-    pub changes: u64,
+    pub write_count: u64,
     /// Timestamp of the newest uncertain commit; 0 if there is none.
-    pub uncertain: u64,
+    pub uncertain_ts: u64,
 }
 
 #[derive(Clone, Debug)]
 pub(super) struct PendingRead {
     from: NodeId,
-    query: Query,
-    locks: Vec<Txn>,
+    query: AuditRead,
+    blockers: Vec<AttemptId>,
 }
 
-impl Books {
+impl DurableState {
     /// `None` if the needed versions have been evicted.
-    fn subtotal(&self, query: Query) -> Option<Subtotal> {
-        let mut found = Subtotal { sum: self.sum, changes: self.changes, uncertain: 0 };
-        for (stamp, by) in self.versions.iter().filter(|(stamp, _)| *stamp > query.at) {
-            found.sum -= by;
-            found.changes -= 1;
-            if *stamp <= query.limit {
-                found.uncertain = found.uncertain.max(*stamp);
+    fn subtotal(&self, query: AuditRead) -> Option<Subtotal> {
+        let mut subtotal =
+            Subtotal { sum: self.sum, write_count: self.write_count, uncertain_ts: 0 };
+        for (timestamp, delta) in
+            self.versions.iter().filter(|(timestamp, _)| *timestamp > query.read_ts)
+        {
+            subtotal.sum -= delta;
+            subtotal.write_count -= 1;
+            if *timestamp <= query.uncertainty_limit {
+                subtotal.uncertain_ts = subtotal.uncertain_ts.max(*timestamp);
             }
         }
-        (query.at >= self.horizon).then_some(found)
+        (query.read_ts >= self.gc_horizon).then_some(subtotal)
     }
 }
 
-impl Node {
-    pub(super) fn read(&mut self, from: NodeId, query: Query, turn: Out<'_, '_>) {
-        let pending = self.reads.get(&query.audit.client).map(|it| (it.query.audit, it.query.at));
-        if pending >= Some((query.audit, query.at)) {
+impl BankNode {
+    pub(super) fn on_audit_read(&mut self, from: NodeId, query: AuditRead, ctx: Ctx<'_, '_>) {
+        let pending = self
+            .pending_reads
+            .get(&query.audit.client)
+            .map(|it| (it.query.audit, it.query.read_ts));
+        if pending >= Some((query.audit, query.read_ts)) {
             return;
         }
-        if self.setting.clock != Clock::Oracle && query.at > self.books.stamps {
-            self.jot(Kept::Stamps(query.at), turn);
+        if self.settings.clock != TimestampSource::Oracle
+            && query.read_ts > self.state.max_timestamp
+        {
+            self.log_unforced(WalRecord::MaxTimestamp(query.read_ts), ctx);
         }
-        let locks = self.books.promises.keys().copied().collect();
-        self.reads.insert(query.audit.client, PendingRead { from, query, locks });
+        let blockers = self.state.prepared.keys().copied().collect();
+        self.pending_reads.insert(query.audit.client, PendingRead { from, query, blockers });
     }
 
     /// Answers the pending reads that are no longer blocked.
-    pub(super) fn serve_reads(&mut self, turn: Out<'_, '_>) {
-        let (books, is_ordered) = (&self.books, self.setting.protocol == Protocol::Calvin);
-        self.reads.retain(|_, PendingRead { from, query, locks }| {
-            let waits = if is_ordered && query.at != LATEST {
-                books.stamps < query.at || books.queue.iter().any(|it| it.number <= query.at)
+    pub(super) fn serve_reads(&mut self, ctx: Ctx<'_, '_>) {
+        let (state, is_calvin) = (&self.state, self.settings.protocol == Protocol::Calvin);
+        self.pending_reads.retain(|_, PendingRead { from, query, blockers }| {
+            let is_blocked = if is_calvin && query.read_ts != LATEST {
+                state.max_timestamp < query.read_ts
+                    || state.queue.iter().any(|it| it.sequence <= query.read_ts)
             } else {
-                locks.iter().any(|txn| books.promises.contains_key(txn))
+                blockers.iter().any(|txn| state.prepared.contains_key(txn))
             };
-            if !waits {
-                turn.fence();
-                let answer = match books.subtotal(*query) {
-                    Some(found) => Message::Sum(Rc::new((*query, found))),
-                    None => Message::TooOld(query.audit),
+            if !is_blocked {
+                ctx.fence();
+                let reply = match state.subtotal(*query) {
+                    Some(subtotal) => Message::Sum(Rc::new((*query, subtotal))),
+                    None => Message::SnapshotTooOld(query.audit),
                 };
-                turn.send(*from, answer);
+                ctx.send(*from, reply);
             }
-            waits
+            is_blocked
         });
     }
 }

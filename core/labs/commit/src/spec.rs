@@ -1,21 +1,21 @@
 //! Options of the `transfers` statement, such as `3 shards, 12 accounts = 100, 4 clients,
 //! two-phase`.
 
-use super::clock::Clock;
-use super::waiting::Locking;
+use super::clock::TimestampSource;
+use super::lock_wait::LockPolicy;
 use alloc::format;
 use alloc::string::String;
 use shardlab_base::Time;
-use shardlab_base::text::Entry;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_runtime::lab::Head;
+use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_runtime::lab::CommonConfig;
 
-pub const SHARDS_MAX: u64 = 32;
-pub const ACCOUNTS_MAX: u64 = 2_000;
-pub const CLIENTS_MAX: u64 = 200;
-const BALANCE_MAX: u64 = 1_000_000;
+pub const MAX_SHARDS: u64 = 32;
+pub const MAX_ACCOUNTS: u64 = 2_000;
+pub const MAX_CLIENTS: u64 = 200;
+const MAX_INITIAL_BALANCE: u64 = 1_000_000;
 
-pub(super) const NO_MOVES: &str = "Accounts move under two-phase only.";
+pub(super) const MIGRATION_UNSUPPORTED: &str = "Accounts move under two-phase only.";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
@@ -38,7 +38,7 @@ pub enum Protocol {
     Counters,
 }
 
-pub const PROTOCOLS: &[(Protocol, Entry)] = &[
+pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
     (
         Protocol::TwoPhase,
         ("two-phase", "two-phase commit: all shards vote, and the coordinator's log decides"),
@@ -81,8 +81,8 @@ impl Protocol {
     }
 
     #[must_use]
-    pub fn word(self) -> &'static str {
-        PROTOCOLS.iter().find(|(it, _)| *it == self).map_or("", |(_, (word, _))| word)
+    pub fn keyword(self) -> &'static str {
+        PROTOCOLS.iter().find(|(it, _)| *it == self).map_or("", |(_, (keyword, _))| keyword)
     }
 }
 
@@ -92,11 +92,11 @@ pub struct Spec {
     pub shards: u32,
     /// Replication factor of each shard, the coordinator and the oracle.
     pub replicas: u32,
-    pub clock: Clock,
+    pub clock: TimestampSource,
     /// Audits read at a timestamp from the oracle or sequencer.
     pub snapshots: bool,
     pub auditors: u32,
-    pub locking: Locking,
+    pub locking: LockPolicy,
     /// If set, the initial balance of account 1, which every background transfer then debits.
     pub stock: Option<i64>,
     pub accounts: u32,
@@ -107,9 +107,9 @@ pub struct Spec {
     /// Number of background clients that migrate accounts.
     pub movers: u32,
     /// A transfer touches one account per shard; 1 means two accounts on one shard.
-    pub across: u32,
-    pub at_first: bool,
-    pub at_client: bool,
+    pub shards_per_txn: u32,
+    pub first_shard_coordinates: bool,
+    pub client_coordinates: bool,
     /// The background workload stops at this time.
     pub until: Time,
 }
@@ -121,18 +121,18 @@ impl Default for Spec {
             protocol,
             shards: 3,
             replicas: 1,
-            clock: Clock::Oracle,
+            clock: TimestampSource::Oracle,
             snapshots: false,
             auditors: 0,
-            locking: Locking::Refuse,
+            locking: LockPolicy::NoWait,
             stock: None,
             accounts: 12,
             balance: 100,
             clients: 0,
             movers: 0,
-            across: 2,
-            at_first: false,
-            at_client: false,
+            shards_per_txn: 2,
+            first_shard_coordinates: false,
+            client_coordinates: false,
             until,
         }
     }
@@ -142,51 +142,57 @@ impl Spec {
     /// Whether there is a dedicated coordinator node.
     #[must_use]
     pub fn has_coordinator(&self) -> bool {
-        !self.at_first && !self.at_client && !self.protocol.has_shares()
+        !self.first_shard_coordinates && !self.client_coordinates && !self.protocol.has_shares()
     }
 
     #[must_use]
     pub fn has_oracle(&self) -> bool {
         let for_audits = self.protocol == Protocol::TwoPhase && self.snapshots;
-        self.clock == Clock::Oracle && (self.protocol == Protocol::Percolator || for_audits)
+        self.clock == TimestampSource::Oracle
+            && (self.protocol == Protocol::Percolator || for_audits)
     }
 
     /// Counts the nodes named `n1`, `n2`, ...: the shards, then the additional replicas of every
     /// group.
     #[must_use]
-    pub fn numbered(&self) -> u32 {
+    pub fn numbered_node_count(&self) -> u32 {
         let groups = self.shards + u32::from(self.has_coordinator()) + u32::from(self.has_oracle());
         self.shards + groups * (self.replicas - 1)
     }
 
     /// An error message if the options are incompatible.
     #[must_use]
-    pub fn clash(&self, head: &Head) -> Option<&'static str> {
-        let is_stamped = matches!(self.protocol, Protocol::TwoPhase | Protocol::Percolator);
+    pub fn option_conflict(&self, common: &CommonConfig) -> Option<&'static str> {
+        let supports_timestamps =
+            matches!(self.protocol, Protocol::TwoPhase | Protocol::Percolator);
         let is_calvin = self.protocol == Protocol::Calvin;
         let is_parallel = self.protocol == Protocol::Parallel;
         Some(match self.clock {
-            Clock::Hybrid(_) if !is_stamped && !is_parallel => {
+            TimestampSource::Hybrid(_) if !supports_timestamps && !is_parallel => {
                 "Hybrid clocks give timestamps to two-phase, percolator and parallel only."
             }
-            Clock::CommitWait(_) if !is_stamped => "A commit wait needs two-phase or percolator.",
-            Clock::CommitWait(bound) if bound.0 >= head.timeout.0.0 / 4 => {
+            TimestampSource::CommitWait(_) if !supports_timestamps => {
+                "A commit wait needs two-phase or percolator."
+            }
+            TimestampSource::CommitWait(bound) if bound.0 >= common.timeout.0.0 / 4 => {
                 "A commit may wait four times that bound: the timeout must be longer."
             }
-            Clock::Oracle if self.snapshots && is_parallel => {
+            TimestampSource::Oracle if self.snapshots && is_parallel => {
                 "Parallel commits do not wait for an oracle. For snapshot reads give them clocks: hybrid 5ms."
             }
-            Clock::Oracle if self.snapshots && !is_stamped && !is_calvin => {
+            TimestampSource::Oracle if self.snapshots && !supports_timestamps && !is_calvin => {
                 "Snapshot reads need two-phase, percolator, parallel or calvin."
             }
-            _ if self.locking != Locking::Refuse && self.protocol != Protocol::TwoPhase => {
+            _ if self.locking != LockPolicy::NoWait && self.protocol != Protocol::TwoPhase => {
                 "How to wait for locks is a choice of two-phase only."
             }
-            _ if self.movers > 0 && self.protocol != Protocol::TwoPhase => NO_MOVES,
-            _ if self.at_client && (self.at_first || self.protocol.has_shares()) => {
+            _ if self.movers > 0 && self.protocol != Protocol::TwoPhase => MIGRATION_UNSUPPORTED,
+            _ if self.client_coordinates
+                && (self.first_shard_coordinates || self.protocol.has_shares()) =>
+            {
                 "Here a shard coordinates already."
             }
-            _ if self.across == 1 && self.accounts < 2 * self.shards => {
+            _ if self.shards_per_txn == 1 && self.accounts < 2 * self.shards => {
                 "A transfer within one shard needs two accounts on each."
             }
             _ if is_calvin && !self.has_coordinator() => "Calvin has one sequencer for all shards.",
@@ -195,70 +201,77 @@ impl Spec {
     }
 
     /// Returns false if the next option is not about timestamps, locking or `stock`.
-    fn manner(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
+    fn parse_concurrency_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         const BOUND: &str = "the largest error of a clock";
         if reader.accept("snapshot-reads") {
             self.snapshots = true;
         } else if reader.accept("hybrid") {
-            self.clock = Clock::Hybrid(reader.time(BOUND)?);
+            self.clock = TimestampSource::Hybrid(reader.duration(BOUND)?);
         } else if reader.accept("commit-wait") {
-            self.clock = Clock::CommitWait(reader.time(BOUND)?);
+            self.clock = TimestampSource::CommitWait(reader.duration(BOUND)?);
         } else if reader.accept("lock-wait") {
-            self.locking = Locking::Wait;
+            self.locking = LockPolicy::Wait;
         } else if reader.accept("lock-order") {
-            self.locking = Locking::InOrder;
+            self.locking = LockPolicy::Ordered;
         } else if reader.accept("stock") {
-            self.stock = Some(reader.count("what account 1 has", 0, BALANCE_MAX)? as i64);
+            self.stock = Some(reader.count("what account 1 has", 0, MAX_INITIAL_BALANCE)? as i64);
         } else {
             return Ok(false);
         }
         Ok(true)
     }
 
-    pub fn option(&mut self, reader: &mut Reader<'_, '_>, head: &mut Head) -> Read<()> {
-        let ahead = reader.ahead();
-        if let Some((protocol, _)) = PROTOCOLS.iter().find(|(_, (word, _))| *word == ahead) {
-            reader.take();
-            let before = self.protocol.word();
-            if before != ahead
-                && reader.line().tokens[..reader.place()]
+    pub fn parse_option(
+        &mut self,
+        reader: &mut Reader<'_, '_>,
+        common: &mut CommonConfig,
+    ) -> ParseResult<()> {
+        let next_word = reader.peek_text();
+        if let Some((protocol, _)) =
+            PROTOCOLS.iter().find(|(_, (keyword, _))| *keyword == next_word)
+        {
+            reader.next_token();
+            let previous = self.protocol.keyword();
+            if previous != next_word
+                && reader.line().tokens[..reader.position()]
                     .windows(2)
-                    .any(|it| (it[0].raw, it[1].raw) == (before, ","))
+                    .any(|it| (it[0].raw, it[1].raw) == (previous, ","))
             {
-                reader.remark(format!("A bank has one protocol: {ahead} replaces {before}. To compare them, write a line for each."));
+                reader.warn(format!("A bank has one protocol: {next_word} replaces {previous}. To compare them, write a line for each."));
             }
             self.protocol = *protocol;
             return Ok(());
         }
-        if self.manner(reader)? {
+        if self.parse_concurrency_option(reader)? {
             return Ok(());
         }
         if reader.accept("at-first") {
-            self.at_first = true;
+            self.first_shard_coordinates = true;
             return Ok(());
         }
         if reader.accept("at-client") {
-            self.at_client = true;
+            self.client_coordinates = true;
             return Ok(());
         }
         if reader.accept("until") {
-            self.until = Time(reader.time("when clients begin with nothing more")?.0);
+            self.until = Time(reader.duration("when clients begin with nothing more")?.0);
             return Ok(());
         }
         if reader.accept("across") {
-            self.across = reader.count("how many shards a transfer is about", 1, 16)? as u32;
+            self.shards_per_txn =
+                reader.count("how many shards a transfer is about", 1, 16)? as u32;
             return Ok(());
         }
-        if head.timeout(reader)? {
-            if head.timeout.0.0 < 1_000 {
-                return reader.refuse(String::from("A node waits for at least 1ms."));
+        if common.parse_timeout(reader)? {
+            if common.timeout.0.0 < 1_000 {
+                return reader.fail(String::from("A node waits for at least 1ms."));
             }
             return Ok(());
         }
-        let what = reader.peek_second().map_or("", |token| token.raw);
-        match what {
+        let noun = reader.peek_second().map_or("", |token| token.raw);
+        match noun {
             "shard" | "shards" => {
-                self.shards = reader.count("how many shards there are", 2, SHARDS_MAX)? as u32;
+                self.shards = reader.count("how many shards there are", 2, MAX_SHARDS)? as u32;
             }
             "replica" | "replicas" => {
                 self.replicas = reader.count("how many replicas a group has", 1, 5)? as u32;
@@ -270,25 +283,25 @@ impl Spec {
                 self.movers = reader.count("how many clients move accounts", 1, 16)? as u32;
             }
             "client" | "clients" => {
-                self.clients = reader.count("how many clients there are", 1, CLIENTS_MAX)? as u32;
+                self.clients = reader.count("how many clients there are", 1, MAX_CLIENTS)? as u32;
             }
             "account" | "accounts" => {
-                let accounts = reader.count("how many accounts there are", 2, ACCOUNTS_MAX)?;
+                let accounts = reader.count("how many accounts there are", 2, MAX_ACCOUNTS)?;
                 self.accounts = accounts as u32;
-                reader.take();
+                reader.next_token();
                 if reader.accept("=") {
-                    self.balance = reader.count("what each has", 0, BALANCE_MAX)? as i64;
+                    self.balance = reader.count("what each has", 0, MAX_INITIAL_BALANCE)? as i64;
                 }
                 return Ok(());
             }
             _ => {
-                reader.take();
-                return reader.refuse(format!(
-                    "\"{ahead}\" is no option here: 3 shards, 12 accounts = 100, 4 clients, two-phase."
+                reader.next_token();
+                return reader.fail(format!(
+                    "\"{next_word}\" is no option here: 3 shards, 12 accounts = 100, 4 clients, two-phase."
                 ));
             }
         }
-        reader.take();
+        reader.next_token();
         Ok(())
     }
 }

@@ -4,76 +4,100 @@
 //! Invariant: the commit record is durable before the decision is sent, and is kept until all
 //! participants acknowledge it. An unknown transfer can therefore be reported as aborted.
 
-use super::books::Kept;
 use super::bugs::Bug;
-use super::message::{End, Message, Timer, Transfer, Txn, What};
-use super::node::{Node, Out};
-use super::open::{Open, Phase};
+use super::coordinator::{ActiveTransfer, CoordinatorPhase};
+use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
+use super::node::{BankNode, Ctx};
+use super::wal::WalRecord;
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
 
-impl Node {
-    pub(super) fn begin(&mut self, from: NodeId, transfer: Rc<Transfer>, turn: Out<'_, '_>) {
+impl BankNode {
+    pub(super) fn begin_two_phase(
+        &mut self,
+        from: NodeId,
+        transfer: Rc<Transfer>,
+        ctx: Ctx<'_, '_>,
+    ) {
         let txn = transfer.txn;
-        let parts = self.parts(&transfer, Some(turn.id), 0);
-        self.open.insert(txn, Open { transfer, from, parts, phase: Phase::Voting, stamp: 0 });
-        self.ask_all(txn, turn);
+        let participants = self.split_by_shard(&transfer, Some(ctx.id), 0);
+        self.active.insert(
+            txn,
+            ActiveTransfer {
+                transfer,
+                client: from,
+                participants,
+                phase: CoordinatorPhase::Voting,
+                commit_ts: 0,
+            },
+        );
+        self.send_prepares(txn, ctx);
     }
 
     /// Logs and announces the commit after a unanimous yes vote.
-    pub(super) fn commit(&mut self, txn: Txn, stamp: u64, turn: Out<'_, '_>) {
-        let Some(open) = self.open.remove(&txn) else { return };
-        let shards: Rc<[NodeId]> = open.parts.iter().map(|part| part.0).collect();
-        let early = self.has(Bug::CommitUnlogged);
-        if early {
-            self.tell(txn, stamp, open.from, &shards, turn);
+    pub(super) fn commit(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
+        let Some(active) = self.active.remove(&txn) else { return };
+        let shards: Rc<[NodeId]> =
+            active.participants.iter().map(|participant| participant.0).collect();
+        let reply_before_logging = self.has_bug(Bug::CommitUnlogged);
+        if reply_before_logging {
+            self.broadcast_commit(txn, timestamp, active.client, &shards, ctx);
         }
-        self.force(Kept::Commit(txn, Rc::new((shards.clone(), stamp))), turn);
-        if !early {
-            self.tell(txn, stamp, open.from, &shards, turn);
+        self.log_forced(WalRecord::CommitDecision(txn, Rc::new((shards.clone(), timestamp))), ctx);
+        if !reply_before_logging {
+            self.broadcast_commit(txn, timestamp, active.client, &shards, ctx);
         }
-        self.note(txn, What::Decided(true), turn);
-        turn.arm(Timer::Waited(txn), self.setting.timeout);
-        if self.has(Bug::ForgetCommit) {
-            self.jot(Kept::Forgotten(txn), turn);
+        self.emit(txn, BankEventKind::Decided(true), ctx);
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
+        if self.has_bug(Bug::ForgetCommit) {
+            self.log_unforced(WalRecord::Ended(txn), ctx);
         }
     }
 
-    fn tell(&mut self, txn: Txn, stamp: u64, client: NodeId, shards: &[NodeId], turn: Out<'_, '_>) {
-        self.answer(client, txn, End::Committed, turn);
+    fn broadcast_commit(
+        &mut self,
+        txn: AttemptId,
+        timestamp: u64,
+        client: NodeId,
+        shards: &[NodeId],
+        ctx: Ctx<'_, '_>,
+    ) {
+        self.respond(client, txn, TransferOutcome::Committed, ctx);
         for shard in shards {
-            self.send(*shard, Message::Decide(txn, true, stamp), turn);
+            self.send(*shard, Message::Decision(txn, true, timestamp), ctx);
         }
     }
 
-    pub(super) fn confirmed(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
-        let Some((shards, _)) = self.books.commits.get_mut(&txn) else { return };
+    pub(super) fn on_commit_ack(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let Some((shards, _)) = self.state.unacked_commits.get_mut(&txn) else { return };
         *shards = shards.iter().copied().filter(|shard| *shard != from).collect();
         if shards.is_empty() {
-            turn.disarm(Timer::Waited(txn));
-            self.jot(Kept::Forgotten(txn), turn);
+            ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
+            self.log_unforced(WalRecord::Ended(txn), ctx);
         }
     }
 
     /// Answers an in-doubt participant; stays silent while undecided.
-    pub(super) fn asked(&mut self, from: NodeId, txn: Txn, turn: Out<'_, '_>) {
-        if self.open.contains_key(&txn) {
+    pub(super) fn on_outcome_query(&mut self, from: NodeId, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        if self.active.contains_key(&txn) {
             return;
         }
-        let stamp = self.books.commits.get(&txn).map(|commit| commit.1);
+        let timestamp = self.state.unacked_commits.get(&txn).map(|commit| commit.1);
         // The commit record may not be durable yet.
-        turn.fence();
-        self.send(from, Message::Decide(txn, stamp.is_some(), stamp.unwrap_or(0)), turn);
+        ctx.fence();
+        self.send(from, Message::Decision(txn, timestamp.is_some(), timestamp.unwrap_or(0)), ctx);
     }
 
     /// Aborts if votes are missing; resends the commit if acknowledgments are.
-    pub(super) fn waited(&mut self, txn: Txn, turn: Out<'_, '_>) {
-        self.give_up(txn, End::Late, turn);
-        let Some((shards, stamp)) = self.books.commits.get(&txn).cloned() else { return };
-        turn.arm(Timer::Waited(txn), self.setting.timeout);
-        turn.fence();
+    pub(super) fn on_two_phase_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        self.abort(txn, TransferOutcome::Expired, ctx);
+        let Some((shards, timestamp)) = self.state.unacked_commits.get(&txn).cloned() else {
+            return;
+        };
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
+        ctx.fence();
         for shard in &*shards {
-            self.send(*shard, Message::Decide(txn, true, stamp), turn);
+            self.send(*shard, Message::Decision(txn, true, timestamp), ctx);
         }
     }
 }

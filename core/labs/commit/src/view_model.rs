@@ -1,12 +1,12 @@
 //! Owned, serializable data for the lab's UI.
 
 use crate::Process;
-use crate::fact::{self, BankFact};
-use crate::price::Price;
+use crate::cost::TransferCost;
+use crate::fact::{self, BankView};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::Span;
+use shardlab_base::Duration;
 use shardlab_runtime::session::Session;
 
 /// The difference over time between a bank's true total and the total that a reader observes.
@@ -15,14 +15,14 @@ pub struct Imbalance {
     /// Cluster name.
     pub name: String,
     /// Width of a time bucket.
-    pub interval: Span,
+    pub interval: Duration,
     /// The largest difference in each bucket.
     pub peaks: Vec<u64>,
 }
 
 /// The current accounts, locks and recent transfers of a bank.
 #[must_use]
-pub fn bank(session: &Session, cluster: usize) -> Option<BankFact> {
+pub fn bank(session: &Session, cluster: usize) -> Option<BankView> {
     fact::bank(session.cluster_view::<Process>(cluster)?)
 }
 
@@ -30,11 +30,11 @@ pub fn bank(session: &Session, cluster: usize) -> Option<BankFact> {
 #[must_use]
 pub fn imbalances(session: &Session) -> Vec<Imbalance> {
     let banks = session.final_views::<Process>().filter_map(|view| {
-        let series = view.counts()?.off(view.site.now());
+        let series = view.lab_metrics()?.imbalance_series(view.cluster.now());
         Some(Imbalance {
-            name: view.site.name().into(),
-            interval: series.stretch(),
-            peaks: series.most.to_vec(),
+            name: view.cluster.name().into(),
+            interval: series.bucket_width(),
+            peaks: series.peaks.to_vec(),
         })
     });
     banks.collect()
@@ -42,6 +42,6 @@ pub fn imbalances(session: &Session) -> Vec<Imbalance> {
 
 /// The cost per transfer in every bank that has committed one, over the computed part of the run.
 #[must_use]
-pub fn transfer_costs(session: &Session) -> Vec<Price> {
-    session.final_views::<Process>().filter_map(Price::of).collect()
+pub fn transfer_costs(session: &Session) -> Vec<TransferCost> {
+    session.final_views::<Process>().filter_map(TransferCost::from_view).collect()
 }

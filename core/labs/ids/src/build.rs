@@ -1,39 +1,39 @@
 //! Builds a cluster of ID generators from a scenario.
 
-use super::spec::IDS_MAX;
-use super::{Process, Spec, spec, words};
+use super::spec::MAX_IDS;
+use super::{Process, Spec, keywords, spec};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_base::text::{Chapter, Entry};
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::setup::{Builder, Head, NoOrder, NoWay, Setup};
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: words::STATEMENTS,
-    invariants: words::LAWS,
-    metrics: words::METRICS,
-    duration_metrics: words::TIMES,
-    events: words::EVENTS,
-    examples: words::EXAMPLES,
-    suggested_expectation: words::CLAIM,
+    statements: keywords::STATEMENTS,
+    invariants: keywords::INVARIANTS,
+    metrics: keywords::METRICS,
+    duration_metrics: keywords::DURATION_METRICS,
+    events: keywords::EVENTS,
+    examples: keywords::EXAMPLES,
+    suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     plural: "makers of ids",
     max_clusters: 8,
     holds_keys: false,
     has_clients: false,
-    grows: false,
+    supports_join: false,
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
-    fn word(&self, _: &Head) -> &'static str {
+    fn keyword(&self, _: &CommonConfig) -> &'static str {
         "ids"
     }
 
-    fn bears(&self, _: &Head) -> Option<u32> {
+    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         None
     }
 }
@@ -41,51 +41,51 @@ impl Capabilities for Spec {
 impl Setup for Spec {
     type Built = ();
     type Process = Process;
-    type Way = NoWay;
-    type Own = NoOrder;
+    type Mode = NoMode;
+    type Command = NoCommand;
 
-    fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
-        let spec = Self::read(reader)?;
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let spec = Self::parse(reader)?;
         // The strategy is unused: this lab places no keys.
-        let head = Head { nodes: spec.nodes, ..Head::of(Strategy::Directory) };
-        Ok((spec, head))
+        let common = CommonConfig { nodes: spec.nodes, ..CommonConfig::new(Strategy::Directory) };
+        Ok((spec, common))
     }
 
     fn check<'s>(
         &'s self,
         reader: &mut Reader<'_, '_>,
         others: impl Iterator<Item = &'s Self>,
-    ) -> Read<()> {
-        let asked: u64 = others.map(|other| u64::from(other.count)).sum();
-        if asked + u64::from(self.count) > IDS_MAX {
-            return reader.refuse(format!("A scenario asks for at most {IDS_MAX} ids in all."));
+    ) -> ParseResult<()> {
+        let requested: u64 = others.map(|other| u64::from(other.count)).sum();
+        if requested + u64::from(self.count) > MAX_IDS {
+            return reader.fail(format!("A scenario asks for at most {MAX_IDS} ids in all."));
         }
         Ok(())
     }
 
-    fn next(behind: &[&str]) -> Vec<Entry> {
-        match behind {
+    fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
+        match preceding {
             [] => spec::kinds().to_vec(),
             [name] if name.ends_with(':') => spec::kinds().to_vec(),
-            [.., "backwards"] => spec::ways().to_vec(),
+            [.., "backwards"] => spec::regression_policies().to_vec(),
             _ => Vec::new(),
         }
     }
 
-    fn chapters() -> Vec<Chapter> {
+    fn chapters() -> Vec<ReferenceSection> {
         let line = |(word, _)| format!("ids      a: {word}, 3 nodes, 1000/s each, 10000 ids");
-        Vec::from([Chapter::new("Makers of ids", &spec::kinds(), line)])
+        Vec::from([ReferenceSection::new("Makers of ids", &spec::kinds(), line)])
     }
 
     fn build(&self, builder: &mut Builder<'_, Process>) {
         for number in 1..=self.nodes {
-            let node = builder.enroll(&format!("n{number}"), Role::Maker);
-            builder.install(node, Rc::new(self.build(number)));
+            let node = builder.register_node(&format!("n{number}"), Role::IdGenerator);
+            builder.install(node, Rc::new(self.node_config(number)));
         }
     }
 
     /// Generators are independent and have no coordinator.
-    fn desk((): &()) -> NodeId {
+    fn coordinator((): &()) -> NodeId {
         NodeId::WORLD
     }
 }

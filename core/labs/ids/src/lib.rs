@@ -7,19 +7,19 @@ extern crate alloc;
 
 pub mod bugs;
 pub mod build;
-mod caused;
+pub mod display;
 pub mod fact;
-pub mod law;
-pub mod maker;
-pub mod measure;
+pub mod generator;
+pub mod invariants;
+pub mod keywords;
 pub mod message;
+pub mod metrics;
+mod read_cost;
 pub mod spec;
-pub mod tell;
 pub mod view_model;
-pub mod words;
 
-pub use maker::{MakerConfig, Making as Process};
-pub use message::{Message, Note, Request, Timer};
+pub use generator::{GeneratorConfig, GeneratorNode as Process};
+pub use message::{GeneratorEvent, Message, Request, Timer};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -29,24 +29,24 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = GeneratorEvent;
+    type Metrics = metrics::IdMetrics;
+    type Monitor = invariants::NoMonitor;
+    type Invariant = invariants::IdInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
-        message: tell::message,
+        state: fact::state_fields,
+        disk: fact::describe_disk,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::class,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::marker,
     };
 }

@@ -1,11 +1,11 @@
 //! Timers and trace events of ID generators, which receive no messages or requests.
 
-use super::maker::Trouble;
+use super::generator::StallReason;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::Form;
+use shardlab_base::MessageClass;
 use shardlab_base::hash::tagged;
-use shardlab_ids::Kind;
+use shardlab_ids::IdScheme;
 
 #[derive(Clone, Debug, Hash)]
 pub enum Message {}
@@ -17,7 +17,7 @@ impl Message {
     }
 
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn class(&self) -> MessageClass {
         match *self {}
     }
 }
@@ -33,29 +33,29 @@ pub enum Timer {
 }
 
 #[derive(Clone, Debug)]
-pub enum Note {
-    Made(Rc<Made>),
-    Trouble(Trouble),
+pub enum GeneratorEvent {
+    Generated(Rc<IdBatch>),
+    Stalled(StallReason),
 }
 
-tagged!(Note {
-    18 Made(a),
-    19 Trouble(a),
+tagged!(GeneratorEvent {
+    18 Generated(a),
+    19 Stalled(a),
 });
 
 /// The result of one tick.
 #[derive(Clone, Debug, Hash)]
-pub struct Made {
-    pub kind: Kind,
-    pub number: u32,
-    pub page: u32,
+pub struct IdBatch {
+    pub kind: IdScheme,
+    pub worker_id: u32,
+    pub page_capacity: u32,
     /// In generation order.
     pub ids: Vec<u128>,
-    pub refused: u32,
+    pub rejected: u32,
     /// Requests newly deferred in this tick.
     pub waits: u32,
 }
 
 /// The disk write: the total number of IDs issued.
 #[derive(Clone, Copy, Debug)]
-pub struct Given(pub u32);
+pub struct IssuedCount(pub u32);

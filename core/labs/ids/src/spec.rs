@@ -1,53 +1,53 @@
 //! Options of the `ids` statement, such as `snowflake, 3 nodes, 1000/s each, 10000 ids`.
 
-use super::maker::MakerConfig;
+use super::generator::GeneratorConfig;
 use alloc::format;
 use alloc::string::String;
-use shardlab_base::text::Entry;
+use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::quantity::Unit;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_ids::{Backwards, Kind};
-use shardlab_runtime::lab::NODES_MAX;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_ids::{ClockRegressionPolicy, IdScheme};
+use shardlab_runtime::lab::MAX_NODES;
 
 /// Per scenario. Bounded because every checkpoint holds the index.
-pub const IDS_MAX: u64 = 100_000;
-const RATE_MAX: u64 = 10_000_000;
-const PAGE_MAX: u64 = 10_000;
+pub const MAX_IDS: u64 = 100_000;
+const MAX_RATE: u64 = 10_000_000;
+const MAX_PAGE_CAPACITY: u64 = 10_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
-    pub kind: Kind,
+    pub kind: IdScheme,
     pub nodes: u32,
     /// Requests per second and node, in millionths.
     pub rate: u64,
     /// Total requests across all nodes.
     pub count: u32,
     /// Entries per index page.
-    pub page: u32,
-    pub backwards: Backwards,
+    pub page_capacity: u32,
+    pub on_clock_regression: ClockRegressionPolicy,
 }
 
 /// ID scheme keywords, for diagnostics and completion.
 #[must_use]
-pub fn kinds() -> [Entry; Kind::ALL.len()] {
-    Kind::ALL.map(|kind| (kind.name(), kind.about()))
+pub fn kinds() -> [KeywordDoc; IdScheme::ALL.len()] {
+    IdScheme::ALL.map(|kind| (kind.name(), kind.description()))
 }
 
 #[must_use]
-pub fn ways() -> [Entry; Backwards::ALL.len()] {
-    Backwards::ALL.map(|(_, word, what)| (word, what))
+pub fn regression_policies() -> [KeywordDoc; ClockRegressionPolicy::ALL.len()] {
+    ClockRegressionPolicy::ALL.map(|(_, word, description)| (word, description))
 }
 
 impl Spec {
-    pub fn read(reader: &mut Reader<'_, '_>) -> Read<Self> {
-        let kind = match reader.take() {
-            Some(token) => match Kind::named(token.raw) {
+    pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
+        let kind = match reader.next_token() {
+            Some(token) => match IdScheme::from_name(token.raw) {
                 Some(kind) => kind,
                 None => return reader.unknown("kind of id", token, &kinds()),
             },
             None => {
                 let kinds = kinds().map(|(kind, _)| kind).join(", ");
-                return reader.refuse(format!("Which kind? There are: {kinds}."));
+                return reader.fail(format!("Which kind? There are: {kinds}."));
             }
         };
         let mut spec = Self {
@@ -55,55 +55,56 @@ impl Spec {
             nodes: 1,
             rate: 1_000_000_000,
             count: 10_000,
-            page: 100,
-            backwards: Backwards::Refuse,
+            page_capacity: 100,
+            on_clock_regression: ClockRegressionPolicy::Refuse,
         };
         while reader.accept(",") {
-            spec.option(reader)?;
+            spec.parse_option(reader)?;
         }
         Ok(spec)
     }
 
-    fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
-        match reader.ahead() {
+    fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        match reader.peek_text() {
             "pages" | "page" => {
-                reader.take();
+                reader.next_token();
                 reader.accept("of");
-                self.page = reader.count("entries on a page of the index", 2, PAGE_MAX)? as u32;
+                self.page_capacity =
+                    reader.count("entries on a page of the index", 2, MAX_PAGE_CAPACITY)? as u32;
             }
             "backwards" => {
-                reader.take();
-                let Some(token) = reader.take() else {
+                reader.next_token();
+                let Some(token) = reader.next_token() else {
                     return reader
-                        .refuse(String::from("Refuse, wait or trust? Such as: backwards wait"));
+                        .fail(String::from("Refuse, wait or trust? Such as: backwards wait"));
                 };
-                match Backwards::ALL.iter().find(|(_, word, _)| *word == token.raw) {
-                    Some((way, ..)) => self.backwards = *way,
-                    None => return reader.unknown("way", token, &ways()),
+                match ClockRegressionPolicy::ALL.iter().find(|(_, word, _)| *word == token.raw) {
+                    Some((policy, ..)) => self.on_clock_regression = *policy,
+                    None => return reader.unknown("way", token, &regression_policies()),
                 }
             }
             word if word.ends_with("/s") => {
                 self.rate = reader.amount("how many a second, such as 1000/s", Unit::Rate)?;
-                if self.rate == 0 || self.rate > RATE_MAX * 1_000_000 {
+                if self.rate == 0 || self.rate > MAX_RATE * 1_000_000 {
                     return reader
-                        .refuse(format!("A rate is more than 0/s and at most {RATE_MAX}/s."));
+                        .fail(format!("A rate is more than 0/s and at most {MAX_RATE}/s."));
                 }
                 reader.accept("each");
             }
             _ => {
-                let count = reader.count("a number of nodes or ids", 1, IDS_MAX)?;
-                let what = reader.ahead();
-                reader.take();
-                match what {
-                    "nodes" | "node" | "shards" | "shard" if count <= NODES_MAX => {
+                let count = reader.count("a number of nodes or ids", 1, MAX_IDS)?;
+                let noun = reader.peek_text();
+                reader.next_token();
+                match noun {
+                    "nodes" | "node" | "shards" | "shard" if count <= MAX_NODES => {
                         self.nodes = count as u32;
                     }
                     "nodes" | "node" | "shards" | "shard" => {
-                        return reader.refuse(format!("There can be 1 to {NODES_MAX} nodes."));
+                        return reader.fail(format!("There can be 1 to {MAX_NODES} nodes."));
                     }
                     "ids" | "id" => self.count = count as u32,
                     other => {
-                        return reader.refuse(format!(
+                        return reader.fail(format!(
                             "\"{other}\" is not one of: nodes, /s each, ids, pages, backwards."
                         ));
                     }
@@ -115,14 +116,14 @@ impl Spec {
 
     /// Gives the node with this one-based ID an even share of the requests.
     #[must_use]
-    pub fn build(&self, number: u32) -> MakerConfig {
-        MakerConfig {
+    pub fn node_config(&self, worker_id: u32) -> GeneratorConfig {
+        GeneratorConfig {
             kind: self.kind,
-            number,
+            worker_id,
             rate: self.rate,
-            count: self.count / self.nodes + u32::from(number <= self.count % self.nodes),
-            page: self.page,
-            backwards: self.backwards,
+            count: self.count / self.nodes + u32::from(worker_id <= self.count % self.nodes),
+            page_capacity: self.page_capacity,
+            on_clock_regression: self.on_clock_regression,
         }
     }
 }
@@ -132,39 +133,42 @@ mod tests {
     use super::*;
     use alloc::vec::Vec;
 
-    fn read(text: &str) -> Result<Spec, String> {
+    fn parse(text: &str) -> Result<Spec, String> {
         let lines = shardlab_base::text::token::lines(text);
-        let mut problems = Vec::new();
-        let spec = Spec::read(&mut Reader::new(&lines[0], &mut problems));
-        spec.map_err(|_| problems.remove(0).message)
+        let mut diagnostics = Vec::new();
+        let spec = Spec::parse(&mut Reader::new(&lines[0], &mut diagnostics));
+        spec.map_err(|_| diagnostics.remove(0).message)
     }
 
     #[test]
-    fn an_unknown_kind_is_an_error_and_no_other_kind() {
-        let refused = read("snowflak, 3 nodes").expect_err("no such kind");
-        assert!(refused.contains("There is no kind of id \"snowflak\""), "{refused}");
-        for kind in Kind::ALL {
-            assert_eq!(read(kind.name()).map(|spec| spec.kind), Ok(kind));
+    fn only_known_schemes_parse() {
+        let error = parse("snowflak, 3 nodes").expect_err("no such kind");
+        assert!(error.contains("There is no kind of id \"snowflak\""), "{error}");
+        for kind in IdScheme::ALL {
+            assert_eq!(parse(kind.name()).map(|spec| spec.kind), Ok(kind));
         }
     }
 
     #[test]
-    fn options_read_as_they_sound() {
+    fn parses_options() {
         let text = "snowflake, 3 nodes, 500/s each, 9000 ids, pages of 64, backwards wait";
-        let a = read(text).expect("it reads");
-        assert_eq!((a.kind, a.nodes), (Kind::Snowflake, 3));
-        assert_eq!((a.rate, a.count, a.page), (500_000_000, 9_000, 64));
-        assert_eq!(a.backwards, Backwards::Wait);
-        assert_eq!(read("uuidv7").map(|spec| spec.nodes), Ok(1));
+        let a = parse(text).expect("it reads");
+        assert_eq!((a.kind, a.nodes), (IdScheme::Snowflake, 3));
+        assert_eq!((a.rate, a.count, a.page_capacity), (500_000_000, 9_000, 64));
+        assert_eq!(a.on_clock_regression, ClockRegressionPolicy::Wait);
+        assert_eq!(parse("uuidv7").map(|spec| spec.nodes), Ok(1));
     }
 
     #[test]
-    fn nodes_share_what_all_are_asked_for() {
-        let spec = read("ulid, 3 nodes, 1000 ids, 5/s each, backwards wait").expect("it reads");
-        let built: Vec<MakerConfig> = (1..=3).map(|number| spec.build(number)).collect();
+    fn count_is_split_across_nodes() {
+        let spec = parse("ulid, 3 nodes, 1000 ids, 5/s each, backwards wait").expect("it reads");
+        let built: Vec<GeneratorConfig> =
+            (1..=3).map(|worker_id| spec.node_config(worker_id)).collect();
         let counts: Vec<u32> = built.iter().map(|config| config.count).collect();
         assert_eq!(counts, [334, 333, 333]);
         assert!(built.iter().all(|config| config.rate == 5_000_000));
-        assert!(built.iter().all(|config| config.backwards == Backwards::Wait));
+        assert!(
+            built.iter().all(|config| config.on_clock_regression == ClockRegressionPolicy::Wait)
+        );
     }
 }

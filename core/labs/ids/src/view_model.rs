@@ -5,17 +5,17 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_runtime::session::Session;
 
-pub use crate::fact::IdsFact;
+pub use crate::fact::GeneratorsView;
 
 /// The counters and the index of one group of ID generators.
 #[must_use]
-pub fn generators(session: &Session, cluster: usize) -> Option<IdsFact> {
-    session.views().find(|view| view.site.party() == cluster).and_then(fact::makers)
+pub fn generators(session: &Session, cluster: usize) -> Option<GeneratorsView> {
+    session.views().find(|view| view.cluster.cluster_index() == cluster).and_then(fact::generators)
 }
 
 /// The name and a recent ID of each group that has generated one.
 #[must_use]
 pub fn recent_ids(session: &Session) -> Vec<(String, String)> {
-    let groups = session.views().filter_map(fact::makers);
-    groups.filter_map(|group| Some((group.name, group.last.into_iter().next()?.1))).collect()
+    let groups = session.views().filter_map(fact::generators);
+    groups.filter_map(|group| Some((group.name, group.last_ids.into_iter().next()?.1))).collect()
 }

@@ -1,116 +1,134 @@
 //! Builds a placement analysis from a scenario. Only the analyzer is simulated; storage nodes are
 //! just names.
 
-use super::finding::Revision;
-use super::{Process, Request, Spec, words};
+use super::report::PlacementChange;
+use super::{Process, Request, Spec, keywords};
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_base::text::reader::{Read, Reader};
+use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{NodeId, Role};
-use shardlab_placement::placing::Given;
-use shardlab_placement::strategy::Work;
-use shardlab_placement::{Placed, Placement, Spot};
-use shardlab_runtime::lab::setup::{Builder, Change, Head, NoOrder, NoWay, Setup};
+use shardlab_placement::job::PlacementInput;
+use shardlab_placement::strategy::PlacementCost;
+use shardlab_placement::{HashedKey, Placement, PlacementMap};
+use shardlab_runtime::lab::setup::{
+    Builder, CommonConfig, NoCommand, NoMode, Setup, TopologyChange,
+};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
-use shardlab_runtime::lab::{Found, Site, strategy};
+use shardlab_runtime::lab::{ClusterView, KeyLocation, strategy};
 
 #[derive(Clone, Debug)]
-pub struct Built {
-    pub survey: NodeId,
+pub struct AnalyzerCluster {
+    pub analyzer: NodeId,
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: words::STATEMENTS,
-    invariants: words::LAWS,
-    examples: words::EXAMPLES,
-    places: true,
-    metrics: words::METRICS,
-    suggested_expectation: words::CLAIM,
+    statements: keywords::STATEMENTS,
+    invariants: keywords::INVARIANTS,
+    examples: keywords::EXAMPLES,
+    uses_placement: true,
+    metrics: keywords::METRICS,
+    suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: false,
     has_machines: false,
-    is_surveyed: true,
+    is_precomputed: true,
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
-    fn word(&self, head: &Head) -> &'static str {
-        head.strategy.word()
+    fn keyword(&self, common: &CommonConfig) -> &'static str {
+        common.strategy.keyword()
     }
 
-    fn work(&self, head: &Head) -> Option<Work> {
-        Some(head.strategy.work(head.nodes.into()))
+    fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
+        Some(common.strategy.estimate_cost(common.nodes.into()))
     }
 
-    fn bears(&self, head: &Head) -> Option<u32> {
-        Some(head.replicas.saturating_sub(1))
+    fn tolerated_disk_losses(&self, common: &CommonConfig) -> Option<u32> {
+        Some(common.replicas.saturating_sub(1))
     }
 }
 
 impl Setup for Spec {
-    type Built = Built;
+    type Built = AnalyzerCluster;
     type Process = Process;
-    type Way = NoWay;
-    type Own = NoOrder;
+    type Mode = NoMode;
+    type Command = NoCommand;
 
-    fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
-        let Some(token) = reader.take() else {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let Some(token) = reader.next_token() else {
             return reader
-                .refuse(String::from("By which strategy? Such as: place a: ring, 10 nodes"));
+                .fail(String::from("By which strategy? Such as: place a: ring, 10 nodes"));
         };
-        let Some(strategy) = strategy::named(token.raw) else {
+        let Some(strategy) = strategy::from_keyword(token.raw) else {
             return reader.unknown("strategy", token, strategy::STRATEGIES);
         };
         reader.accept(",");
-        let (mut spec, mut head) = (Self::default(), Head::of(strategy));
-        strategy::options(reader, &mut head, false, |reader, _| spec.option(reader))?;
-        Ok((spec, head))
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
+        strategy::parse_options(reader, &mut common, false, |reader, _| spec.parse_option(reader))?;
+        Ok((spec, common))
     }
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> Built {
-        let survey = builder.enroll("survey", Role::Survey);
-        let Given { nodes, keys, start } = builder.survey();
-        let config = self.build(&builder.cluster().head.strategy, nodes, keys, start);
-        builder.install(survey, Rc::new(config));
-        Built { survey }
+    fn build(&self, builder: &mut Builder<'_, Process>) -> AnalyzerCluster {
+        let analyzer = builder.register_node("survey", Role::Analyzer);
+        let PlacementInput { nodes, keys, initial: start } = builder.placement_input();
+        let config = self.analyzer_config(&builder.cluster().common.strategy, nodes, keys, start);
+        builder.install(analyzer, Rc::new(config));
+        AnalyzerCluster { analyzer }
     }
 
-    fn desk(built: &Built) -> NodeId {
-        built.survey
+    fn coordinator(built: &AnalyzerCluster) -> NodeId {
+        built.analyzer
     }
 
-    fn change(&self, built: &Built, change: &Change, builder: &mut Builder<'_, Process>) {
-        let revision = match change {
-            Change::Join(newcomer) if !newcomer.votes => return,
-            Change::Join(newcomer) => Revision::Join(newcomer.short.clone(), newcomer.weight),
-            Change::Leave(node) => Revision::Leave(node.clone()),
-            Change::Weight(node, weight) => Revision::Weight(node.clone(), *weight),
-            Change::Split(key) => Revision::Split(key.clone()),
-            Change::Merge(key) => Revision::Merge(key.clone()),
-            Change::Move(key, node) => Revision::Give(key.clone(), node.clone()),
+    fn apply_change(
+        &self,
+        built: &AnalyzerCluster,
+        change: &TopologyChange,
+        builder: &mut Builder<'_, Process>,
+    ) {
+        let placement_change = match change {
+            TopologyChange::Join(joining) if !joining.is_voter => return,
+            TopologyChange::Join(joining) => {
+                PlacementChange::Join(joining.short_name.clone(), joining.weight)
+            }
+            TopologyChange::Leave(node) => PlacementChange::Leave(node.clone()),
+            TopologyChange::Weight(node, weight) => PlacementChange::Weight(node.clone(), *weight),
+            TopologyChange::Split(key) => PlacementChange::Split(key.clone()),
+            TopologyChange::Merge(key) => PlacementChange::Merge(key.clone()),
+            TopologyChange::Move(key, node) => PlacementChange::Assign(key.clone(), node.clone()),
         };
-        builder.prepare(built.survey, Request::Revise(revision));
+        builder.prepare(built.analyzer, Request::ApplyChange(placement_change));
     }
 
-    fn find(site: Site<'_, Process>, built: &Built, key: &str) -> Option<Found> {
-        let survey = site.machine(built.survey)?;
-        let spot = Spot::of(key.as_bytes());
-        let owners = survey.placed().owners(spot, 3);
+    fn locate_key(
+        cluster: ClusterView<'_, Process>,
+        built: &AnalyzerCluster,
+        key: &str,
+    ) -> Option<KeyLocation> {
+        let analyzer = cluster.machine(built.analyzer)?;
+        let hashed_key = HashedKey::new(key.as_bytes());
+        let owners = analyzer.placement().owners(hashed_key, 3);
         // With bounded loads the owner depends on load, so it is defined only for keys that were
         // placed.
-        let held = matches!(survey.placed(), Placed::Bounded(_)).then(|| survey.holder(spot));
-        let held = held.flatten();
-        let others = owners.as_slice().iter().copied().filter(|node| Some(*node) != held);
-        let owners = held.into_iter().chain(others);
-        let owners = owners.map(|node| String::from(survey.name(node))).collect();
-        Some(Found::by(survey.placed(), key, owners))
+        let assigned = matches!(analyzer.placement(), PlacementMap::Bounded(_))
+            .then(|| analyzer.assigned_owner(hashed_key));
+        let assigned = assigned.flatten();
+        let others = owners.as_slice().iter().copied().filter(|node| Some(*node) != assigned);
+        let owners = assigned.into_iter().chain(others);
+        let owners = owners.map(|node| String::from(analyzer.name(node))).collect();
+        Some(KeyLocation::from_placement(analyzer.placement(), key, owners))
     }
 
-    fn prepare(survey: &mut Process, Request::Revise(revision): &Request, work: &mut u64) -> bool {
-        survey.prepare(revision, work)
+    fn prepare(
+        analyzer: &mut Process,
+        Request::ApplyChange(placement_change): &Request,
+        budget: &mut u64,
+    ) -> bool {
+        analyzer.prepare(placement_change, budget)
     }
 
-    fn preparing(survey: &Process) -> Option<(usize, usize)> {
-        survey.working()
+    fn prepare_progress(analyzer: &Process) -> Option<(usize, usize)> {
+        analyzer.pending_progress()
     }
 }

@@ -1,24 +1,24 @@
 //! Node inspector content for the placement analyzer.
 
 use super::Process;
-use super::tell::finding_text;
+use super::display::describe_report;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::machine::Machine;
 
 #[must_use]
-pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
     let mut lines = alloc::vec![line("Keys", process.keys().len().to_string())];
-    if let Some(finding) = process.finding() {
-        lines.push(line("Found last", finding_text(finding)));
+    if let Some(report) = process.report() {
+        lines.push(line("Found last", describe_report(report)));
     }
     lines
 }
 
 #[must_use]
-pub fn on_disk(
+pub fn describe_disk(
     _: &<Process as Machine>::Config,
     _: &<Process as Machine>::Durable,
 ) -> Option<String> {

@@ -4,24 +4,24 @@
 
 extern crate alloc;
 
+pub mod analyzer;
 pub mod bugs;
 pub mod build;
-mod caused;
+pub mod display;
 pub mod fact;
-pub mod finding;
-pub mod law;
-pub mod measure;
+pub mod invariants;
+pub mod keywords;
 pub mod message;
-pub mod screen;
+pub mod metrics;
+mod read_cost;
+pub mod report;
 pub mod spec;
-pub mod survey;
-pub mod tell;
 pub mod view_model;
-pub mod words;
+pub mod views;
 
-pub use message::{Message, Note, Request, Timer, Write};
+pub use analyzer::PlacementAnalyzer as Process;
+pub use message::{AnalyzerEvent, Message, Request, Timer, Write};
 pub use spec::Spec;
-pub use survey::Survey as Process;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
 
@@ -30,24 +30,24 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = AnalyzerEvent;
+    type Metrics = metrics::PlacementMetrics;
+    type Monitor = invariants::NoMonitor;
+    type Invariant = invariants::NoInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
-        message: tell::message,
+        state: fact::state_fields,
+        disk: fact::describe_disk,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::class,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::marker,
     };
 }

@@ -1,8 +1,8 @@
 //! Requests and trace events of the analyzer, which has no messages, timers or disk.
 
-use super::finding::{Finding, Revision};
+use super::report::{PlacementChange, PlacementReport};
 use alloc::rc::Rc;
-use shardlab_base::Form;
+use shardlab_base::MessageClass;
 use shardlab_base::hash::tagged;
 
 #[derive(Clone, Debug, Hash)]
@@ -15,7 +15,7 @@ impl Message {
     }
 
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn class(&self) -> MessageClass {
         match *self {}
     }
 }
@@ -28,18 +28,18 @@ pub enum Write {}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    Revise(Revision),
+    ApplyChange(PlacementChange),
 }
 
 tagged!(Request {
-    6 Revise(a),
+    6 ApplyChange(a),
 });
 
 #[derive(Clone, Debug)]
-pub enum Note {
-    Surveyed(Rc<Finding>),
+pub enum AnalyzerEvent {
+    Analyzed(Rc<PlacementReport>),
 }
 
-tagged!(Note {
-    14 Surveyed(a),
+tagged!(AnalyzerEvent {
+    14 Analyzed(a),
 });

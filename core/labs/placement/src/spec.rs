@@ -1,46 +1,46 @@
 //! Strategy-independent options of the `place` statement: `scans of 1%`.
 
-use super::survey::SurveyConfig;
+use super::analyzer::AnalyzerConfig;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::{Read, Reader};
+use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_placement::Strategy;
+use shardlab_placement::job::InitialPlacement;
 use shardlab_placement::keys::KeySet;
-use shardlab_placement::placing::Start;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     /// Fraction of all keys that a range query covers, in millionths.
-    pub scan: u32,
+    pub scan_fraction: u32,
 }
 
 impl Default for Spec {
     fn default() -> Self {
-        Self { scan: 10_000 }
+        Self { scan_fraction: 10_000 }
     }
 }
 
 impl Spec {
     /// Returns false if the next option does not belong to this lab.
-    pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
+    pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         if !reader.accept("scans") {
             return Ok(false);
         }
         reader.accept("of");
-        self.scan = reader.share("how much of all keys a range query is about")?;
+        self.scan_fraction = reader.fraction("how much of all keys a range query is about")?;
         Ok(true)
     }
 
     #[must_use]
-    pub fn build(
+    pub fn analyzer_config(
         &self,
         strategy: &Strategy,
         nodes: Vec<(Rc<str>, u32)>,
         keys: Rc<KeySet>,
-        start: Rc<Start>,
-    ) -> SurveyConfig {
+        start: Rc<InitialPlacement>,
+    ) -> AnalyzerConfig {
         let strategy = Rc::new(strategy.clone());
-        SurveyConfig { strategy, nodes, keys, start, scan: self.scan }
+        AnalyzerConfig { strategy, nodes, keys, start, scan_fraction: self.scan_fraction }
     }
 }
 
@@ -49,18 +49,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn scans_are_all_that_it_has() {
+    fn parses_only_the_scans_option() {
         let lines = shardlab_base::text::token::lines("scans of 5%, suspect after 2s");
-        let mut problems = Vec::new();
-        let mut reader = Reader::new(&lines[0], &mut problems);
+        let mut diagnostics = Vec::new();
+        let mut reader = Reader::new(&lines[0], &mut diagnostics);
         let mut spec = Spec::default();
-        assert!(matches!(spec.option(&mut reader), Ok(true)));
+        assert!(matches!(spec.parse_option(&mut reader), Ok(true)));
         assert!(reader.accept(","));
-        assert!(matches!(spec.option(&mut reader), Ok(false)));
-        assert_eq!(spec, Spec { scan: 50_000 });
+        assert!(matches!(spec.parse_option(&mut reader), Ok(false)));
+        assert_eq!(spec, Spec { scan_fraction: 50_000 });
         let keys = Rc::new(KeySet::default());
         let nodes = Vec::from([(Rc::from("n1"), 100)]);
-        let start = Rc::new(Start::of(&Strategy::Modulo, &nodes, &keys));
-        assert_eq!(spec.build(&Strategy::Modulo, nodes, keys, start).scan, 50_000);
+        let start = Rc::new(InitialPlacement::compute(&Strategy::Modulo, &nodes, &keys));
+        assert_eq!(
+            spec.analyzer_config(&Strategy::Modulo, nodes, keys, start).scan_fraction,
+            50_000
+        );
     }
 }

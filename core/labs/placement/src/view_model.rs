@@ -1,17 +1,17 @@
 //! Owned, serializable data for this lab's UI.
 
-use crate::{Process, screen};
+use crate::{Process, views};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_runtime::lab::View;
+use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
 
-pub use crate::screen::{DotFact, HoldingFact, RangeFact, SurveyFact};
+pub use crate::views::{AnalysisView, KeyRangeView, NodeLoadView, SampledKey};
 
 /// The keys that the last change moved between nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Moves {
+pub struct KeyMovement {
     /// The cluster name, or its strategy if unnamed.
     pub label: String,
     /// Node names in display order.
@@ -22,40 +22,43 @@ pub struct Moves {
 
 /// Every analysis with its cluster index. This may visit all keys; see `fingerprints`.
 #[must_use]
-pub fn surveys(session: &Session) -> Vec<(usize, SurveyFact)> {
-    session.sites().filter_map(|site| Some((site.party(), screen::survey_of(site)?))).collect()
+pub fn analyses(session: &Session) -> Vec<(usize, AnalysisView)> {
+    session
+        .sites()
+        .filter_map(|cluster| Some((cluster.cluster_index(), views::analysis_view(cluster)?)))
+        .collect()
 }
 
 /// Cheap hashes that change whenever `analyses` does within one scenario.
 #[must_use]
 pub fn fingerprints(session: &Session) -> Vec<u64> {
-    session.sites().map(screen::stamp).collect()
+    session.sites().map(views::fingerprint).collect()
 }
 
 /// At most `limit` evenly sampled keys, with their owners.
 #[must_use]
-pub fn sample_keys(session: &Session, cluster: usize, limit: usize) -> Vec<DotFact> {
-    screen::dots(session.site(cluster), limit)
+pub fn sample_keys(session: &Session, cluster: usize, limit: usize) -> Vec<SampledKey> {
+    views::sample_keys(session.site(cluster), limit)
 }
 
 /// The last change of each analysis up to the current time.
 #[must_use]
-pub fn moves(session: &Session) -> Vec<Moves> {
+pub fn moves(session: &Session) -> Vec<KeyMovement> {
     session.views().filter_map(last_moves).collect()
 }
 
 /// The last change of each analysis in the computed part of the run.
 #[must_use]
-pub fn final_moves(session: &Session) -> Vec<Moves> {
+pub fn final_moves(session: &Session) -> Vec<KeyMovement> {
     session.final_views().filter_map(last_moves).collect()
 }
 
-fn last_moves(view: View<'_, Process>) -> Option<Moves> {
-    let finding = view.counts()?.finding.as_deref()?;
-    let name = view.site.name();
-    Some(Moves {
-        label: if name.is_empty() { view.spec.head.strategy.word() } else { name }.into(),
-        nodes: finding.nodes.iter().map(|node| node.name.to_string()).collect(),
-        pairs: screen::pairs(finding),
+fn last_moves(view: LabView<'_, Process>) -> Option<KeyMovement> {
+    let report = view.lab_metrics()?.report.as_deref()?;
+    let name = view.cluster.name();
+    Some(KeyMovement {
+        label: if name.is_empty() { view.spec.common.strategy.keyword() } else { name }.into(),
+        nodes: report.nodes.iter().map(|node| node.name.to_string()).collect(),
+        pairs: views::named_moves(report),
     })
 }

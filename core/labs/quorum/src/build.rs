@@ -1,238 +1,261 @@
 //! Builds a quorum cluster from a scenario and preloads its disks.
 
 use super::layout::{Layout, VNODES};
-use super::reach::{ClientConfig, Start};
 use super::record::Record;
-use super::{Config, Durable, Process, Request, Spec, fact, words};
+use super::router::{ClientConfig, QuorumRouterConfig};
+use super::{Config, Durable, Process, Request, Spec, fact, keywords};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_base::text::{Chapter, Entry};
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
-use shardlab_placement::strategy::Work;
-use shardlab_placement::{Owners, Strategy, way};
-use shardlab_quorum::{self as quorum, Level};
-use shardlab_runtime::client::{Op, Verb};
-use shardlab_runtime::lab::setup::{Builder, Deeds, Head, Operation, Setup};
+use shardlab_placement::strategy::PlacementCost;
+use shardlab_placement::{Owners, Strategy, explain};
+use shardlab_quorum::{self as quorum, ConsistencyLevel};
+use shardlab_runtime::client::{Op, OpKind};
+use shardlab_runtime::lab::setup::{
+    Builder, ClientOperation, CommonConfig, ScenarioActivity, Setup,
+};
+use shardlab_runtime::lab::{
+    AdminCommand, ClusterView, KeyLocation, MemberStatus, MemberView, PlacementView,
+};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
-use shardlab_runtime::lab::{Found, MapFact, MemberFact, Order, Site, Standing};
 use shardlab_storage::{Batch, Key, Value};
 
 #[derive(Clone, Debug)]
-pub struct Built {
+pub struct QuorumCluster {
     pub layout: Rc<Layout>,
 }
 
 /// Makes a node run anti-entropy with all its peers immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Repair;
+pub struct RepairCommand;
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: words::STATEMENTS,
-    options: words::OPTIONS,
-    negatable_options: words::WITHOUT,
-    operation_metrics: words::OF_OPERATIONS,
-    events: words::EVENTS,
-    examples: words::EXAMPLES,
-    invariants: words::LAWS,
-    metrics: words::METRICS,
-    suggested_expectation: words::CLAIM,
+    statements: keywords::STATEMENTS,
+    options: keywords::OPTIONS,
+    negatable_options: keywords::NEGATABLE_OPTIONS,
+    operation_metrics: keywords::OPERATION_METRICS,
+    events: keywords::EVENTS,
+    examples: keywords::EXAMPLES,
+    invariants: keywords::INVARIANTS,
+    metrics: keywords::METRICS,
+    suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: true,
-    operation_modes: words::LEVELS,
-    commands: words::ORDERS,
-    grows: false,
+    operation_modes: keywords::CONSISTENCY_LEVELS,
+    commands: keywords::COMMANDS,
+    supports_join: false,
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
     /// Clients assign versions; nodes read the wall clock only to age tombstones.
-    fn reads_wall(&self, _: &Head, deeds: Deeds) -> bool {
-        deeds.deletes
+    fn uses_wall_clock(&self, _: &CommonConfig, activity: ScenarioActivity) -> bool {
+        activity.deletes
     }
 
-    fn word(&self, _: &Head) -> &'static str {
+    fn keyword(&self, _: &CommonConfig) -> &'static str {
         "quorum"
     }
 
-    fn copies(&self, head: &Head) -> u32 {
-        head.replicas
+    fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
+        common.replicas
     }
 
-    fn work(&self, head: &Head) -> Option<Work> {
-        Some(head.strategy.work(head.nodes.into()))
+    fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
+        Some(common.strategy.estimate_cost(common.nodes.into()))
     }
 
     /// An acknowledged write may exist on only W replicas.
-    fn bears(&self, _: &Head) -> Option<u32> {
-        Some(self.writes().saturating_sub(1))
+    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
+        Some(self.write_quorum().saturating_sub(1))
     }
 }
 
 impl Setup for Spec {
-    type Built = Built;
+    type Built = QuorumCluster;
     type Process = Process;
-    type Way = Level;
-    type Own = Repair;
+    type Mode = ConsistencyLevel;
+    type Command = RepairCommand;
 
-    fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         // Must match `Layout`, whose strategy is fixed.
-        let (mut spec, mut head) = (Self::default(), Head::of(Strategy::ring(VNODES)));
-        head.options(reader, |reader, head| spec.option(reader, &mut head.nodes))?;
-        spec.check(reader, head.nodes)?;
-        head.replicas = spec.replicas;
-        Ok((spec, head))
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(VNODES)));
+        common
+            .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
+        spec.validate(reader, common.nodes)?;
+        common.replicas = spec.replicas;
+        Ok((spec, common))
     }
 
-    fn read_order(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Repair)> {
-        Ok((reader.names("the names of nodes, such as n1 n2")?, Repair))
+    fn parse_command(
+        _: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, RepairCommand)> {
+        Ok((reader.names("the names of nodes, such as n1 n2")?, RepairCommand))
     }
 
-    fn obey(
-        _: &Repair,
+    fn command_request(
+        _: &RepairCommand,
         _: &mut Self::Built,
-        site: Site<'_, Process>,
+        site: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
         matches!(site.config(node)?, Config::Node(_)).then_some(Request::Repair)
     }
 
-    fn way(reader: &mut Reader<'_, '_>) -> Read<Level> {
-        let Some(token) = reader.take() else {
-            return reader.refuse(String::from("By which level? Such as: c1: get x by QUORUM"));
+    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ConsistencyLevel> {
+        let Some(token) = reader.next_token() else {
+            return reader.fail(String::from("By which level? Such as: c1: get x by QUORUM"));
         };
-        match Level::named(token.raw) {
+        match ConsistencyLevel::from_keyword(token.raw) {
             Some(level) => Ok(level),
-            None => reader.unknown("level", token, words::LEVELS),
+            None => reader.unknown("level", token, keywords::CONSISTENCY_LEVELS),
         }
     }
 
-    fn chapters() -> Vec<Chapter> {
-        let option = |(word, meaning): Entry| {
-            let said = Chapter::example((word, meaning));
-            match word {
-                "nodes" => format!("quorum   {said}"),
-                "siblings" | "lww" | "sloppy" => format!("quorum   5 nodes, {word}"),
-                _ => format!("quorum   5 nodes, {said}"),
+    fn chapters() -> Vec<ReferenceSection> {
+        let option = |(keyword, meaning): KeywordDoc| {
+            let example = ReferenceSection::example((keyword, meaning));
+            match keyword {
+                "nodes" => format!("quorum   {example}"),
+                "siblings" | "lww" | "sloppy" => format!("quorum   5 nodes, {keyword}"),
+                _ => format!("quorum   5 nodes, {example}"),
             }
         };
-        let level = |(word, _): Entry| match word {
+        let level = |(keyword, _): KeywordDoc| match keyword {
             "ANY" => String::from("at 1s    c1: put x 1 by ANY"),
-            word => format!("at 1s    c1: get x by {word}"),
+            keyword => format!("at 1s    c1: get x by {keyword}"),
         };
         Vec::from([
-            Chapter::new("A store without a leader", words::OPTIONS, option),
-            Chapter::new("How many copies answer", words::LEVELS, level),
+            ReferenceSection::new("A store without a leader", keywords::OPTIONS, option),
+            ReferenceSection::new("How many copies answer", keywords::CONSISTENCY_LEVELS, level),
         ])
     }
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> Built {
-        let head = builder.cluster().head.clone();
+    fn build(&self, builder: &mut Builder<'_, Process>) -> QuorumCluster {
+        let common = builder.cluster().common.clone();
         let mut nodes = Vec::new();
-        for number in 1..=head.nodes {
-            let short = format!("n{number}");
-            let node = builder.enroll(&short, Role::Storage);
-            nodes.push((node, Rc::from(short.as_str()), site(&short, builder)));
+        for number in 1..=common.nodes {
+            let short_name = format!("n{number}");
+            let node = builder.register_node(&short_name, Role::Storage);
+            nodes.push((node, Rc::from(short_name.as_str()), node_location(&short_name, builder)));
         }
-        let layout = Rc::new(Layout::new(&nodes, head.replicas as usize));
+        let layout = Rc::new(Layout::new(&nodes, common.replicas as usize));
         let bugs: Vec<_> = builder.bugs().collect();
-        let config = Rc::new(self.build(layout.clone(), &bugs));
+        let config = Rc::new(self.node_config(layout.clone(), &bugs));
         for (node, ..) in nodes {
             builder.install(node, Config::Node(config.clone()));
         }
-        Built { layout }
+        QuorumCluster { layout }
     }
 
-    fn in_line(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.in_line() } else { 0 }
+    fn queued_count(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.queued_count() } else { 0 }
     }
 
-    fn desk(built: &Built) -> NodeId {
+    fn coordinator(state: &QuorumCluster) -> NodeId {
         // There is no controller, so the first node represents the cluster.
-        built.layout.nodes().next().unwrap_or(NodeId::WORLD)
+        state.layout.nodes().next().unwrap_or(NodeId::WORLD)
     }
 
-    fn homes(built: &Built, key: &Key) -> Owners {
+    fn initial_replicas(state: &QuorumCluster, key: &Key) -> Owners {
         let mut owners = Owners::NONE;
-        for home in built.layout.preference(key).homes {
-            owners.add(home);
+        for replica in state.layout.preference_list(key).replicas {
+            owners.add(replica);
         }
         owners
     }
 
-    fn find(site: Site<'_, Process>, built: &Built, key: &str) -> Option<Found> {
+    fn locate_key(
+        site: ClusterView<'_, Process>,
+        state: &QuorumCluster,
+        key: &str,
+    ) -> Option<KeyLocation> {
         let key = Key::new(key);
-        let homes = built.layout.preference(&key).homes;
-        let owners = homes.into_iter().map(|node| site.table().name(node)).collect();
-        let steps = way::on_circle(key.position(), built.layout.points());
-        Some(Found { place: key.position(), steps, owners })
+        let replicas = state.layout.preference_list(&key).replicas;
+        let owners = replicas.into_iter().map(|node| site.node_table().name(node)).collect();
+        let steps = explain::ring_steps(key.position(), state.layout.points());
+        Some(KeyLocation { position: key.position(), steps, owners })
     }
 
-    fn signs(process: &Process) -> Vec<String> {
-        fact::signs(process)
+    fn badges(process: &Process) -> Vec<String> {
+        fact::badges(process)
     }
 
-    fn map(_: Site<'_, Process>, built: &Built) -> Option<MapFact> {
+    fn placement_view(_: ClusterView<'_, Process>, state: &QuorumCluster) -> Option<PlacementView> {
         let mut members = BTreeMap::new();
-        for (node, share) in built.layout.shares().iter() {
-            let standing = Standing::Serving;
+        for (node, share) in state.layout.shares().iter() {
+            let standing = MemberStatus::Serving;
             members.insert(
                 *node,
-                MemberFact { standing, may_leave: false, weight: 100, share: *share },
+                MemberView { status: standing, may_leave: false, weight: 100, share: *share },
             );
         }
-        Some(MapFact { points: built.layout.points().to_vec(), members, ..MapFact::default() })
-    }
-
-    fn lay(durable: &mut Durable, batch: &Rc<Batch>) {
-        for item in &batch.items {
-            durable.records.put(Record::loaded(item.clone()));
-        }
-    }
-
-    fn client(&self, short: &str, built: &Built, builder: &Builder<'_, Process>) -> Option<Config> {
-        let start = Start {
-            layout: built.layout.clone(),
-            lww: self.lww,
-            sloppy: self.sloppy,
-            region: site(short, builder).region,
-            reads: self.reads(),
-            writes: self.writes(),
-        };
-        let config = ClientConfig::new(builder.cluster().head.timeout, start);
-        Some(Config::Client(Rc::new(config)))
-    }
-
-    fn order(order: &Order) -> Option<Request> {
-        Some(match order {
-            Order::Work(work) => Request::Work(work.clone()),
-            Order::Leave | Order::Weight(_) => return None,
+        Some(PlacementView {
+            points: state.layout.points().to_vec(),
+            members,
+            ..PlacementView::default()
         })
     }
 
-    fn operate(operation: &Operation) -> Option<Request> {
+    fn preload(durable: &mut Durable, batch: &Rc<Batch>) {
+        for item in &batch.items {
+            durable.records.put(Record::preloaded(item.clone()));
+        }
+    }
+
+    fn client_config(
+        &self,
+        short_name: &str,
+        state: &QuorumCluster,
+        builder: &Builder<'_, Process>,
+    ) -> Option<Config> {
+        let router_config = QuorumRouterConfig {
+            layout: state.layout.clone(),
+            lww: self.lww,
+            sloppy: self.sloppy,
+            region: node_location(short_name, builder).region,
+            read_quorum: self.read_quorum(),
+            write_quorum: self.write_quorum(),
+        };
+        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
+        Some(Config::Client(Rc::new(config)))
+    }
+
+    fn admin_request(order: &AdminCommand) -> Option<Request> {
+        Some(match order {
+            AdminCommand::SetWorkload(work) => Request::SetWorkload(work.clone()),
+            AdminCommand::Leave | AdminCommand::Weight(_) => return None,
+        })
+    }
+
+    fn client_request(operation: &ClientOperation) -> Option<Request> {
         let request = match operation {
-            Operation::Get(key) => Request::Get(key.clone(), None),
-            Operation::Put(key, value) => Request::Put(key.clone(), Box::new(value.clone()), None),
-            Operation::Call(ops, way) => {
+            ClientOperation::Get(key) => Request::Get(key.clone(), None),
+            ClientOperation::Put(key, value) => {
+                Request::Put(key.clone(), Box::new(value.clone()), None)
+            }
+            ClientOperation::Batch(ops, mode) => {
                 let [Op { verb, key, value, .. }] = &**ops else { return None };
-                if let (Verb::Scan(count), None) = (verb, way) {
+                if let (OpKind::Scan(count), None) = (verb, mode) {
                     return Some(Request::Scan(key.clone(), *count));
                 }
-                let level = Some(*way.as_ref()?.get::<Process>()?);
+                let level = Some(*mode.as_ref()?.get::<Process>()?);
                 match verb {
                     // `ANY` applies only to writes: hints do not serve reads.
-                    Verb::Get if level == Some(Level::Any) => return None,
-                    Verb::Get => Request::Get(key.clone(), level),
-                    Verb::Put | Verb::Delete => {
-                        let value = value.clone().unwrap_or(Value::Gone);
+                    OpKind::Get if level == Some(ConsistencyLevel::Any) => return None,
+                    OpKind::Get => Request::Get(key.clone(), level),
+                    OpKind::Put | OpKind::Delete => {
+                        let value = value.clone().unwrap_or(Value::Tombstone);
                         Request::Put(key.clone(), Box::new(value), level)
                     }
-                    Verb::Append | Verb::Cas | Verb::Scan(_) => return None,
+                    OpKind::Append | OpKind::Cas | OpKind::Scan(_) => return None,
                 }
             }
         };
@@ -240,7 +263,7 @@ impl Setup for Spec {
     }
 }
 
-fn site(short: &str, builder: &Builder<'_, Process>) -> quorum::Site {
-    let site = builder.site(short, &builder.full_name(short));
-    quorum::Site { region: site.region.into(), rack: site.rack.into() }
+fn node_location(short_name: &str, builder: &Builder<'_, Process>) -> quorum::NodeLocation {
+    let site = builder.location(short_name, &builder.full_name(short_name));
+    quorum::NodeLocation { region: site.region.into(), rack: site.rack.into() }
 }

@@ -5,8 +5,8 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_placement::ring::shares;
-use shardlab_placement::{Place, Placement, Ring};
-use shardlab_quorum::{Preference, Site};
+use shardlab_placement::{NodeSpec, Placement, Ring};
+use shardlab_quorum::{NodeLocation, PreferenceList};
 use shardlab_storage::Key;
 
 /// Virtual nodes per node.
@@ -16,18 +16,18 @@ pub const VNODES: u32 = 16;
 #[derive(Clone, Debug)]
 pub struct Layout {
     ring: Ring,
-    sites: BTreeMap<NodeId, Site>,
-    copies: Vec<(u32, usize)>,
+    sites: BTreeMap<NodeId, NodeLocation>,
+    copies_per_region: Vec<(u32, usize)>,
 }
 
 impl Layout {
     /// Divides `copies` evenly among the regions; the lowest-numbered regions get the remainder.
     #[must_use]
-    pub fn new(nodes: &[(NodeId, Rc<str>, Site)], copies: usize) -> Self {
+    pub fn new(nodes: &[(NodeId, Rc<str>, NodeLocation)], copies: usize) -> Self {
         let (mut ring, mut sites) = (Ring::new(VNODES), BTreeMap::new());
         let mut regions: Vec<u32> = Vec::new();
         for (node, name, site) in nodes {
-            ring.join(&Place { node: *node, name, weight: 100 });
+            ring.join(&NodeSpec { node: *node, name, weight: 100 });
             sites.insert(*node, *site);
             if !regions.contains(&site.region) {
                 regions.push(site.region);
@@ -35,9 +35,10 @@ impl Layout {
         }
         regions.sort();
         let count = regions.len().max(1);
-        let of = |at: usize| copies / count + usize::from(at < copies % count);
-        let copies = regions.iter().enumerate().map(|(at, region)| (*region, of(at))).collect();
-        Self { ring, sites, copies }
+        let copies_in = |index: usize| copies / count + usize::from(index < copies % count);
+        let copies =
+            regions.iter().enumerate().map(|(index, region)| (*region, copies_in(index))).collect();
+        Self { ring, sites, copies_per_region: copies }
     }
 
     /// All nodes, ordered by ID.
@@ -65,13 +66,13 @@ impl Layout {
 
     /// The replicas and fallback nodes of `key`, clockwise from its position.
     #[must_use]
-    pub fn preference(&self, key: &Key) -> Preference {
+    pub fn preference_list(&self, key: &Key) -> PreferenceList {
         let points = self.ring.points();
-        let first = points.partition_point(|(at, _)| *at < key.position());
-        let (before, behind) = points.split_at(first);
-        let walk = behind.iter().chain(before).map(|(_, node)| *node);
+        let first = points.partition_point(|(position, _)| *position < key.position());
+        let (before, after) = points.split_at(first);
+        let walk = after.iter().chain(before).map(|(_, node)| *node);
         let site = |node| self.sites.get(&node).copied().unwrap_or_default();
-        Preference::of(walk, site, &self.copies)
+        PreferenceList::from_ring_walk(walk, site, &self.copies_per_region)
     }
 }
 
@@ -81,20 +82,20 @@ mod tests {
     use alloc::format;
 
     #[test]
-    fn copies_are_dealt_out_to_regions_and_homes_are_the_first_clockwise() {
-        let site = |number: u32| Site { region: number % 2 + 1, rack: number };
-        let nodes: Vec<(NodeId, Rc<str>, Site)> = (0..6)
+    fn replicas_are_spread_over_regions_and_nodes() {
+        let site = |number: u32| NodeLocation { region: number % 2 + 1, rack: number };
+        let nodes: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..6)
             .map(|number| (NodeId(number), format!("n{number}").as_str().into(), site(number)))
             .collect();
         let layout = Layout::new(&nodes, 3);
         let mut first = Vec::new();
         for number in 0..200 {
             let key = Key::new(&format!("k{number}"));
-            let found = layout.preference(&key);
-            assert_eq!((found.homes.len(), found.others.len()), (3, 3));
-            let near = found.homes.iter().filter(|node| layout.region(**node) == 1).count();
-            assert_eq!(near, 2);
-            first.push(found.homes[0]);
+            let found = layout.preference_list(&key);
+            assert_eq!((found.replicas.len(), found.fallbacks.len()), (3, 3));
+            let local = found.replicas.iter().filter(|node| layout.region(**node) == 1).count();
+            assert_eq!(local, 2);
+            first.push(found.replicas[0]);
         }
         assert!(layout.nodes().all(|node| first.contains(&node)));
     }

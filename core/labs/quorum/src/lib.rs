@@ -22,23 +22,23 @@ extern crate alloc;
 
 pub mod bugs;
 pub mod build;
-mod caused;
+pub mod display;
 pub mod fact;
-pub mod law;
+pub mod invariants;
+pub mod keywords;
 pub mod layout;
 pub mod machine;
-pub mod measure;
 pub mod message;
+pub mod metrics;
 pub mod node;
-pub mod reach;
+mod read_attribution;
 pub mod record;
+pub mod router;
 pub mod spec;
-pub mod tell;
 pub mod view_model;
-pub mod words;
 
 pub use machine::{Config, Durable, Process};
-pub use message::{Message, Note, Request, Timer, Write};
+pub use message::{Message, QuorumEvent, Request, Timer, Write};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -48,25 +48,25 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = QuorumEvent;
+    type Metrics = metrics::QuorumMetrics;
+    type Monitor = invariants::NoMonitor;
+    type Invariant = invariants::QuorumInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
-        message: tell::message,
+        state: fact::state_rows,
+        disk: fact::disk_summary,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::class,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::marker,
     };
 }
 

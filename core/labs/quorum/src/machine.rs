@@ -1,25 +1,25 @@
 //! The `Machine` implementation, which dispatches to a storage node or a client.
 
-use super::message::{Message, Note, Reply, Request, Timer, Write};
+use super::message::{Message, QuorumEvent, Reply, Request, Timer, Write};
 use super::node::{Node, NodeConfig};
-use super::reach::{ByHomes, ClientConfig};
 use super::record::Record;
+use super::router::{ClientConfig, QuorumRouter};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
-use shardlab_base::machine::{Input, Machine, Turn};
+use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_quorum::Hint;
-use shardlab_runtime::client::{Client, Noted};
+use shardlab_runtime::client::{Client, NodeEvent};
 use shardlab_storage::CowMap;
 
-pub(super) type ProcessTurn<'a> = Turn<'a, Process>;
+pub(super) type ProcessContext<'a> = Context<'a, Process>;
 
 #[derive(Clone, Debug)]
 pub enum Process {
     Node(Box<Node>),
-    Client(Client<ByHomes>),
+    Client(Client<QuorumRouter>),
 }
 
 #[derive(Clone, Debug)]
@@ -35,7 +35,7 @@ pub struct Durable {
     /// Hints by ID.
     pub hints: BTreeMap<u64, Hint<Record>>,
     /// The disk was wiped and is not yet rebuilt. Models the absence of an initialization marker.
-    pub emptied: bool,
+    pub wiped: bool,
 }
 
 impl Machine for Process {
@@ -46,16 +46,16 @@ impl Machine for Process {
     type Timer = Timer;
     type Request = Request;
     type Reply = Reply;
-    type Note = Noted<Note>;
+    type TraceEvent = NodeEvent<QuorumEvent>;
 
-    fn boot(config: &Config, durable: &Durable, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Config, durable: &Durable, ctx: &mut Context<'_, Self>) -> Self {
         match config {
-            Config::Node(config) => Self::Node(Box::new(Node::boot(config, durable, turn))),
-            Config::Client(config) => Self::Client(Client::boot(config, turn)),
+            Config::Node(config) => Self::Node(Box::new(Node::boot(config, durable, ctx))),
+            Config::Client(config) => Self::Client(Client::boot(config, ctx)),
         }
     }
 
-    fn settle(durable: &mut Durable, write: Write) {
+    fn apply_write(durable: &mut Durable, write: Write) {
         match write {
             Write::Record(record) => {
                 durable.records.put(*record);
@@ -66,44 +66,44 @@ impl Machine for Process {
                 }
             }
             Write::Hint(hint) => {
-                durable.hints.insert(hint.number, *hint);
+                durable.hints.insert(hint.id, *hint);
             }
-            Write::HintDone(number) => {
+            Write::RemoveHint(number) => {
                 durable.hints.remove(&number);
             }
-            Write::Forget(key) => {
-                durable.records.take(&key);
+            Write::RemoveKey(key) => {
+                durable.records.remove(&key);
             }
-            Write::Whole => durable.emptied = false,
+            Write::RebuildComplete => durable.wiped = false,
         }
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match self {
-            Self::Node(node) => node.step(input, turn),
-            Self::Client(client) => client.step(input, turn),
+            Self::Node(node) => node.step(input, ctx),
+            Self::Client(client) => client.step(input, ctx),
         }
     }
 
-    fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
+    fn tear_write(write: Write, rng: &mut Rng) -> Option<Write> {
         match write {
             // A torn batch keeps a prefix. Single records are checksummed and therefore atomic.
             Write::Records(records) => {
-                let kept = rng.below(records.len() as u64) as usize;
-                (kept > 0).then(|| Write::Records(Rc::new(records[..kept].to_vec())))
+                let prefix_len = rng.below(records.len() as u64) as usize;
+                (prefix_len > 0).then(|| Write::Records(Rc::new(records[..prefix_len].to_vec())))
             }
             Write::Record(_)
             | Write::Hint(_)
-            | Write::HintDone(_)
-            | Write::Forget(_)
-            | Write::Whole => None,
+            | Write::RemoveHint(_)
+            | Write::RemoveKey(_)
+            | Write::RebuildComplete => None,
         }
     }
 
     /// A wiped disk lacks the initialization marker until its rebuild completes, whatever else is
     /// written to it.
     fn wiped_disk(_: &Self::Config) -> Durable {
-        Durable { emptied: true, ..Durable::default() }
+        Durable { wiped: true, ..Durable::default() }
     }
 
     fn corrupt(durable: &mut Durable, rng: &mut Rng) -> bool {
@@ -113,13 +113,13 @@ impl Machine for Process {
         }
         // A corrupt record fails its checksum at the next start and is treated as absent.
         let key = records[rng.below(records.len() as u64) as usize].key.clone();
-        durable.records.take(&key);
+        durable.records.remove(&key);
         true
     }
 
     fn disk_bytes(durable: &Durable) -> u64 {
         let records: u64 = durable.records.iter().map(Record::bytes).sum();
-        records + durable.hints.values().map(|hint| hint.what.bytes()).sum::<u64>()
+        records + durable.hints.values().map(|hint| hint.payload.bytes()).sum::<u64>()
     }
 
     fn message_bytes(message: &Message) -> u64 {

@@ -7,59 +7,59 @@ use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
-use shardlab_base::{Form, NodeId};
-use shardlab_quorum::{Context, Dot, Hint, Level, Tree};
+use shardlab_base::{MessageClass, NodeId};
+use shardlab_quorum::{ConsistencyLevel, Dot, Hint, MerkleTree, VersionVector};
 pub use shardlab_runtime::client::Reply;
-use shardlab_runtime::client::Rows;
+use shardlab_runtime::client::ScanRows;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_storage::{Key, Value, Version};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
-pub enum Why {
+pub enum ReplicationReason {
     Write = 0,
     /// Read repair or anti-entropy.
     Repair = 1,
     /// Delivery of a hint to its intended replica.
     Handoff = 2,
     /// The receiver is a fallback node and should store the record as a hint.
-    StandIn = 3,
+    Hint = 3,
     /// An expired tombstone, which every replica must confirm before any purges it.
-    Confirm = 4,
+    ConfirmTombstone = 4,
     /// The receiver's disk was wiped.
-    Refill = 5,
+    Rebuild = 5,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Put {
+pub struct PutRequest {
     pub op: u32,
     pub key: Key,
     pub cell: Cell,
     /// Identifies the write across retries.
     pub dot: Dot,
     /// The writes that the client has observed and that this one supersedes.
-    pub seen: Context,
+    pub context: VersionVector,
     /// `None` uses the configured W.
-    pub level: Option<Level>,
+    pub level: Option<ConsistencyLevel>,
 }
 
 /// A write that a coordinator has applied.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Coordinated {
+pub struct CoordinatedWrite {
     pub client: NodeId,
     pub op: u32,
     pub key: Key,
     pub version: Version,
     pub dot: Dot,
     /// The superseded writes; `None` under last write wins.
-    pub replaces: Option<Context>,
-    pub gone: bool,
-    pub homes: Rc<[NodeId]>,
+    pub replaces: Option<VersionVector>,
+    pub is_delete: bool,
+    pub replicas: Rc<[NodeId]>,
 }
 
 /// The differing Merkle leaves and one page of the sender's records in them.
 #[derive(Clone, Debug, Hash)]
-pub struct Differs {
+pub struct MerkleDiff {
     pub leaves: Rc<[u32]>,
     /// Exclusive lower bound on ring position; 0 means unbounded.
     pub after: u64,
@@ -70,7 +70,7 @@ pub struct Differs {
 
 /// One page of records for a wiped node.
 #[derive(Clone, Debug, Hash)]
-pub struct Refilled {
+pub struct RebuildPage {
     /// Identifies the incarnation that requested the page.
     pub token: u32,
     /// Exclusive lower bound on ring position; 0 means unbounded.
@@ -81,24 +81,24 @@ pub struct Refilled {
 }
 
 #[derive(Clone, Debug, Hash)]
-pub struct Writes {
+pub struct WriteInvocation {
     pub op: u32,
     pub key: Key,
     pub version: Version,
     /// Write quorum size.
-    pub needs: u32,
+    pub required: u32,
     /// Whether hints count toward the quorum.
-    pub hints: bool,
+    pub hints_count: bool,
 }
 
 /// A node's disk contents at startup.
 #[derive(Clone, Debug, Hash)]
-pub struct Booted {
+pub struct BootState {
     pub records: Rc<[Record]>,
     pub hints: Rc<[(u64, Record)]>,
     /// The replicas of each entry in `records`.
-    pub homes: Rc<[Rc<[NodeId]>]>,
-    pub emptied: bool,
+    pub replicas: Rc<[Rc<[NodeId]>]>,
+    pub wiped: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -108,18 +108,18 @@ pub enum Message {
         op: u32,
         key: Key,
         /// `None` uses the configured R.
-        level: Option<Level>,
+        level: Option<ConsistencyLevel>,
     },
     /// Client to coordinator. Boxed to keep `Message` small.
-    Put(Box<Put>),
+    Put(Box<PutRequest>),
     /// Coordinator to client: the merged responses of `copies` replicas.
-    Found {
+    GetReply {
         op: u32,
         cells: Rc<Cells>,
         copies: u32,
     },
     /// Coordinator to client: the write is durable on `copies` replicas and `hints` hint holders.
-    Written {
+    PutReply {
         op: u32,
         copies: u32,
         hints: u32,
@@ -127,7 +127,7 @@ pub enum Message {
     /// Coordinator to client: the quorum was not reached in time.
     Failed {
         op: u32,
-        got: u32,
+        received: u32,
         needed: u32,
     },
     /// Coordinator to replica.
@@ -135,7 +135,7 @@ pub enum Message {
         token: u32,
         key: Key,
     },
-    Holds {
+    ReadReply {
         token: u32,
         /// Empty if the replica has no record.
         cells: Rc<Cells>,
@@ -143,47 +143,47 @@ pub enum Message {
     Replicate {
         token: u32,
         record: Box<Record>,
-        why: Why,
+        reason: ReplicationReason,
         /// The intended replica if `reason` is `Hint`, otherwise `NO_HINT_TARGET`.
-        home: NodeId,
+        hint_target: NodeId,
     },
     /// The record or hint is durable.
-    Replicated {
+    ReplicateAck {
         token: u32,
     },
-    NoRoom {
+    HintStoreFull {
         token: u32,
     },
     /// Starts anti-entropy with a Merkle tree over the keys that both nodes replicate.
-    Compare {
-        tree: Rc<Tree>,
+    CompareTree {
+        tree: Rc<MerkleTree>,
     },
-    Differs(Box<Differs>),
+    TreeDiff(Box<MerkleDiff>),
     /// Records that the receiver lacks or holds in a different version.
-    Missing {
+    MissingRecords {
         records: Rc<[Record]>,
     },
     /// Replica to coordinator: the read is refused until the wiped disk is rebuilt.
-    Unknown {
+    Rebuilding {
         token: u32,
     },
     /// Wiped node to peer: requests a page of their shared records.
-    Refill {
+    Rebuild {
         /// Identifies the sender's incarnation, so that replies to an earlier one are ignored.
         token: u32,
         /// Exclusive lower bound on ring position; 0 means unbounded.
         after: u64,
     },
-    Refilled(Box<Refilled>),
+    RebuildReply(Box<RebuildPage>),
     /// Client to coordinator: up to `count` keys, starting at `from`.
     Scan {
         op: u32,
         from: Key,
         count: u16,
     },
-    Rows {
+    ScanReply {
         op: u32,
-        rows: Rc<Rows>,
+        rows: Rc<ScanRows>,
     },
     /// Coordinator to every node.
     ReadRange {
@@ -192,7 +192,7 @@ pub enum Message {
         /// Record limit, including tombstones.
         count: u16,
     },
-    HoldsRange {
+    ReadRangeReply {
         token: u32,
         /// In key order.
         records: Rc<[Record]>,
@@ -202,27 +202,27 @@ pub enum Message {
 tagged!(Message {
     0 Get { op, key, level },
     1 Put(a),
-    2 Found { op, cells, copies },
-    3 Written { op, copies, hints },
-    4 Failed { op, got, needed },
+    2 GetReply { op, cells, copies },
+    3 PutReply { op, copies, hints },
+    4 Failed { op, received, needed },
     5 Read { token, key },
-    6 Holds { token, cells },
-    7 Replicate { token, record, why, home },
-    8 Replicated { token },
-    9 NoRoom { token },
-    10 Compare { tree },
-    11 Differs(a),
-    12 Missing { records },
-    13 Unknown { token },
-    14 Refill { token, after },
-    15 Refilled(a),
+    6 ReadReply { token, cells },
+    7 Replicate { token, record, reason, hint_target },
+    8 ReplicateAck { token },
+    9 HintStoreFull { token },
+    10 CompareTree { tree },
+    11 TreeDiff(a),
+    12 MissingRecords { records },
+    13 Rebuilding { token },
+    14 Rebuild { token, after },
+    15 RebuildReply(a),
     16 Scan { op, from, count },
-    17 Rows { op, rows },
+    17 ScanReply { op, rows },
     18 ReadRange { token, from, count },
-    19 HoldsRange { token, records },
+    19 ReadRangeReply { token, records },
 });
 
-const HEADER: u64 = 40;
+const HEADER_BYTES: u64 = 40;
 
 fn records_bytes(records: &[Record]) -> u64 {
     records.iter().map(Record::bytes).sum()
@@ -232,31 +232,34 @@ impl Message {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let context = |context: &Context| 16 * context.dots().len() as u64;
-        HEADER
+        let context = |context: &VersionVector| 16 * context.dots().len() as u64;
+        HEADER_BYTES
             + match self {
                 Self::Get { key, .. } | Self::Read { key, .. } => key.text().len() as u64,
                 Self::Put(put) => {
-                    put.key.text().len() as u64 + 24 + put.cell.value.bytes() + context(&put.seen)
+                    put.key.text().len() as u64
+                        + 24
+                        + put.cell.value.bytes()
+                        + context(&put.context)
                 }
-                Self::Found { cells, .. } | Self::Holds { cells, .. } => cells_bytes(cells),
+                Self::GetReply { cells, .. } | Self::ReadReply { cells, .. } => cells_bytes(cells),
                 Self::Replicate { record, .. } => record.bytes(),
-                Self::Compare { tree } => tree.bytes(),
-                Self::Differs(it) => 16 + 4 * it.leaves.len() as u64 + records_bytes(&it.records),
-                Self::Missing { records } | Self::HoldsRange { records, .. } => {
+                Self::CompareTree { tree } => tree.bytes(),
+                Self::TreeDiff(it) => 16 + 4 * it.leaves.len() as u64 + records_bytes(&it.records),
+                Self::MissingRecords { records } | Self::ReadRangeReply { records, .. } => {
                     records_bytes(records)
                 }
-                Self::Refilled(it) => 20 + records_bytes(&it.records),
+                Self::RebuildReply(it) => 20 + records_bytes(&it.records),
                 Self::Scan { from, .. } | Self::ReadRange { from, .. } => {
                     2 + from.text().len() as u64
                 }
-                Self::Rows { rows, .. } => rows.bytes(),
-                Self::Refill { .. } => 12,
-                Self::Written { .. }
+                Self::ScanReply { rows, .. } => rows.bytes(),
+                Self::Rebuild { .. } => 12,
+                Self::PutReply { .. }
                 | Self::Failed { .. }
-                | Self::Replicated { .. }
-                | Self::NoRoom { .. }
-                | Self::Unknown { .. } => 8,
+                | Self::ReplicateAck { .. }
+                | Self::HintStoreFull { .. }
+                | Self::Rebuilding { .. } => 8,
             }
     }
 
@@ -265,22 +268,24 @@ impl Message {
     pub fn entries(&self) -> u64 {
         match self {
             Self::Put(_) | Self::Replicate { .. } => 1,
-            Self::Differs(it) => it.records.len() as u64,
-            Self::Missing { records } | Self::HoldsRange { records, .. } => records.len() as u64,
-            Self::Refilled(it) => it.records.len() as u64,
+            Self::TreeDiff(it) => it.records.len() as u64,
+            Self::MissingRecords { records } | Self::ReadRangeReply { records, .. } => {
+                records.len() as u64
+            }
+            Self::RebuildReply(it) => it.records.len() as u64,
             Self::Scan { count, .. } | Self::ReadRange { count, .. } => u64::from(*count),
             Self::Get { .. }
-            | Self::Rows { .. }
-            | Self::Found { .. }
-            | Self::Written { .. }
+            | Self::ScanReply { .. }
+            | Self::GetReply { .. }
+            | Self::PutReply { .. }
             | Self::Failed { .. }
             | Self::Read { .. }
-            | Self::Holds { .. }
-            | Self::Replicated { .. }
-            | Self::NoRoom { .. }
-            | Self::Unknown { .. }
-            | Self::Refill { .. }
-            | Self::Compare { .. } => 0,
+            | Self::ReadReply { .. }
+            | Self::ReplicateAck { .. }
+            | Self::HintStoreFull { .. }
+            | Self::Rebuilding { .. }
+            | Self::Rebuild { .. }
+            | Self::CompareTree { .. } => 0,
         }
     }
 
@@ -289,52 +294,56 @@ impl Message {
         match self {
             Self::Get { .. } => "get",
             Self::Scan { .. } => "scan",
-            Self::Rows { .. } => "rows",
+            Self::ScanReply { .. } => "rows",
             Self::Put(_) => "put",
-            Self::Found { .. } => "found",
-            Self::Written { .. } => "written",
+            Self::GetReply { .. } => "found",
+            Self::PutReply { .. } => "written",
             Self::Failed { .. } => "failed",
             Self::Read { .. } | Self::ReadRange { .. } => "read",
-            Self::Holds { .. } | Self::HoldsRange { .. } => "holds",
-            Self::Replicate { why, .. } => match why {
-                Why::Write => "replicate",
-                Why::Repair => "repair",
-                Why::Handoff => "handoff",
-                Why::StandIn => "hint",
-                Why::Confirm => "confirm",
-                Why::Refill => "refill",
+            Self::ReadReply { .. } | Self::ReadRangeReply { .. } => "holds",
+            Self::Replicate { reason, .. } => match reason {
+                ReplicationReason::Write => "replicate",
+                ReplicationReason::Repair => "repair",
+                ReplicationReason::Handoff => "handoff",
+                ReplicationReason::Hint => "hint",
+                ReplicationReason::ConfirmTombstone => "confirm",
+                ReplicationReason::Rebuild => "refill",
             },
-            Self::Replicated { .. } => "replicated",
-            Self::NoRoom { .. } => "no-room",
-            Self::Compare { .. } => "compare",
-            Self::Differs(_) => "differs",
-            Self::Missing { .. } => "missing",
-            Self::Unknown { .. } => "unknown",
-            Self::Refill { .. } => "refill",
-            Self::Refilled(_) => "refilled",
+            Self::ReplicateAck { .. } => "replicated",
+            Self::HintStoreFull { .. } => "no-room",
+            Self::CompareTree { .. } => "compare",
+            Self::TreeDiff(_) => "differs",
+            Self::MissingRecords { .. } => "missing",
+            Self::Rebuilding { .. } => "unknown",
+            Self::Rebuild { .. } => "refill",
+            Self::RebuildReply(_) => "refilled",
         }
     }
 
     /// Determines how the UI draws the message.
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn class(&self) -> MessageClass {
         match self {
             Self::Get { .. }
             | Self::Put(_)
             | Self::Read { .. }
-            | Self::Refill { .. }
+            | Self::Rebuild { .. }
             | Self::Scan { .. }
-            | Self::ReadRange { .. } => Form::Ask,
-            Self::Found { .. }
-            | Self::Written { .. }
-            | Self::Holds { .. }
-            | Self::Rows { .. }
-            | Self::HoldsRange { .. } => Form::Tell,
-            Self::Failed { .. } | Self::NoRoom { .. } | Self::Unknown { .. } => Form::No,
-            Self::Replicate { .. } => Form::Data,
-            Self::Replicated { .. } => Form::Ack,
-            Self::Compare { .. } => Form::Rule,
-            Self::Differs(_) | Self::Missing { .. } | Self::Refilled(_) => Form::Block,
+            | Self::ReadRange { .. } => MessageClass::Request,
+            Self::GetReply { .. }
+            | Self::PutReply { .. }
+            | Self::ReadReply { .. }
+            | Self::ScanReply { .. }
+            | Self::ReadRangeReply { .. } => MessageClass::Response,
+            Self::Failed { .. } | Self::HintStoreFull { .. } | Self::Rebuilding { .. } => {
+                MessageClass::Reject
+            }
+            Self::Replicate { .. } => MessageClass::Data,
+            Self::ReplicateAck { .. } => MessageClass::Ack,
+            Self::CompareTree { .. } => MessageClass::Control,
+            Self::TreeDiff(_) | Self::MissingRecords { .. } | Self::RebuildReply(_) => {
+                MessageClass::Bulk
+            }
         }
     }
 }
@@ -342,40 +351,40 @@ impl Message {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// A coordinator's wait for replicas has elapsed.
-    Wait(u32),
-    Own(u32),
-    OwnHint(u32),
+    QuorumTimeout(u32),
+    LocalWriteDurable(u32),
+    LocalHintDurable(u32),
     Handoff,
     AntiEntropy,
-    Collect,
+    TombstoneGc,
     /// Retries a rebuild, or checks whether it is durable.
-    Refill,
+    Rebuild,
     /// A client's next workload operation is due.
-    Next,
+    NextOp,
     /// A client's request has timed out.
     Timeout(u32),
 }
 
 tagged!(Timer {
-    0 Wait(a),
+    0 QuorumTimeout(a),
     1 Handoff,
     2 AntiEntropy,
-    3 Collect,
-    4 Next,
+    3 TombstoneGc,
+    4 NextOp,
     5 Timeout(a),
-    6 Own(a),
-    7 OwnHint(a),
-    8 Refill,
+    6 LocalWriteDurable(a),
+    7 LocalHintDurable(a),
+    8 Rebuild,
 });
 
 /// External requests. All but `Repair` are addressed to clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    Get(Key, Option<Level>),
+    Get(Key, Option<ConsistencyLevel>),
     /// A tombstone value deletes the key.
-    Put(Key, Box<Value>, Option<Level>),
+    Put(Key, Box<Value>, Option<ConsistencyLevel>),
     /// `None` stops the workload.
-    Work(Option<Rc<Workload>>),
+    SetWorkload(Option<Rc<Workload>>),
     /// Runs anti-entropy with all peers immediately.
     Repair,
     /// Start key and limit.
@@ -385,27 +394,27 @@ pub enum Request {
 tagged!(Request {
     0 Get(a, b),
     1 Put(a, b, c),
-    2 Work(a),
+    2 SetWorkload(a),
     3 Repair,
     4 Scan(a, b),
 });
 
 /// Trace events that feed the checker, the metrics and the UI.
 #[derive(Clone, Debug)]
-pub enum Note {
-    Reads {
+pub enum QuorumEvent {
+    ReadInvoked {
         op: u32,
         key: Key,
         /// Read quorum size.
-        needs: u32,
+        required: u32,
     },
-    Writes(Box<Writes>),
+    WriteInvoked(Box<WriteInvocation>),
     /// A delete raised its version above the one that its preliminary read returned.
-    Raised {
+    VersionRaised {
         op: u32,
         version: Version,
     },
-    Saw {
+    ReadCompleted {
         op: u32,
         versions: Rc<[Version]>,
         /// Number of `versions` that are not tombstones.
@@ -414,41 +423,41 @@ pub enum Note {
         copies: u32,
     },
     /// A client received an acknowledgement, with the counts that the coordinator claimed.
-    Acked {
+    WriteAcked {
         op: u32,
         dot: Dot,
         copies: u32,
         hints: u32,
     },
     /// Only these replicas, in the coordinator's region, counted toward the quorum.
-    Near {
+    LocalQuorumUsed {
         op: u32,
-        homes: Rc<[NodeId]>,
+        replicas: Rc<[NodeId]>,
     },
-    GaveUp {
+    Abandoned {
         op: u32,
     },
-    Coordinated(Box<Coordinated>),
-    Unmet {
+    Coordinated(Box<CoordinatedWrite>),
+    QuorumFailed {
         key: Key,
-        got: u32,
+        received: u32,
         needed: u32,
     },
     /// A record became durable.
-    Stored(Record, Why),
+    Stored(Record, ReplicationReason),
     /// A hint for `replica` became durable.
-    Kept {
+    HintStored {
         /// Hint ID, local to the node.
         number: u64,
-        home: NodeId,
+        replica: NodeId,
         record: Rc<Record>,
     },
-    HandedOver {
+    HintDelivered {
         number: u64,
-        home: NodeId,
+        replica: NodeId,
         key: Key,
     },
-    Expired {
+    HintsExpired {
         numbers: Rc<[u64]>,
     },
     /// A read returned concurrent values.
@@ -456,42 +465,42 @@ pub enum Note {
         key: Key,
         count: u32,
     },
-    Repairs {
+    ReadRepair {
         key: Key,
-        behind: Rc<Vec<NodeId>>,
+        stale: Rc<Vec<NodeId>>,
     },
-    Compared {
-        with: NodeId,
-        differ: u32,
+    TreesCompared {
+        peer: NodeId,
+        differing_leaves: u32,
         /// Number of hashes compared.
         hashes: u32,
     },
-    Collected(Record),
+    TombstonePurged(Record),
     /// A record was deleted without a tombstone (`Bug::NoTombstones`).
     Removed(Key),
-    Booted(Box<Booted>),
+    Booted(Box<BootState>),
 }
 
-tagged!(Note {
-    0 Reads { op, key, needs },
-    16 Writes(a),
-    1 Saw { op, versions, alive, copies },
-    2 Acked { op, dot, copies, hints },
-    3 GaveUp { op },
+tagged!(QuorumEvent {
+    0 ReadInvoked { op, key, required },
+    16 WriteInvoked(a),
+    1 ReadCompleted { op, versions, alive, copies },
+    2 WriteAcked { op, dot, copies, hints },
+    3 Abandoned { op },
     4 Coordinated(a),
-    5 Unmet { key, got, needed },
+    5 QuorumFailed { key, received, needed },
     6 Stored(a, b),
-    7 Kept { number, home, record },
-    8 HandedOver { number, home, key },
-    9 Expired { numbers },
+    7 HintStored { number, replica, record },
+    8 HintDelivered { number, replica, key },
+    9 HintsExpired { numbers },
     10 Siblings { key, count },
-    11 Repairs { key, behind },
-    12 Compared { with, differ, hashes },
-    13 Collected(a),
+    11 ReadRepair { key, stale },
+    12 TreesCompared { peer, differing_leaves, hashes },
+    13 TombstonePurged(a),
     14 Removed(a),
     15 Booted(a),
-    17 Near { op, homes },
-    18 Raised { op, version },
+    17 LocalQuorumUsed { op, replicas },
+    18 VersionRaised { op, version },
 });
 
 #[derive(Clone, Debug)]
@@ -499,10 +508,10 @@ pub enum Write {
     Record(Box<Record>),
     Records(Rc<Vec<Record>>),
     Hint(Box<Hint<Record>>),
-    HintDone(u64),
-    Forget(Box<Key>),
+    RemoveHint(u64),
+    RemoveKey(Box<Key>),
     /// Restores the initialization marker of a wiped disk.
-    Whole,
+    RebuildComplete,
 }
 
 impl Write {
@@ -511,10 +520,10 @@ impl Write {
         match self {
             Self::Record(record) => record.bytes(),
             Self::Records(records) => records_bytes(records),
-            Self::Hint(hint) => 24 + hint.what.bytes(),
-            Self::HintDone(_) | Self::Forget(_) | Self::Whole => 8,
+            Self::Hint(hint) => 24 + hint.payload.bytes(),
+            Self::RemoveHint(_) | Self::RemoveKey(_) | Self::RebuildComplete => 8,
         }
     }
 }
 
-pub const NOBODY: NodeId = NodeId::WORLD;
+pub const NO_HINT_TARGET: NodeId = NodeId::WORLD;

@@ -8,33 +8,35 @@
 //!
 //! Clients assign dots, so a wiped or lying disk cannot cause a dot to be reused.
 
-mod collect;
-mod coordinate;
-mod entropy;
+mod anti_entropy;
+mod coordinator;
 mod handoff;
-mod refill;
+mod rebuild;
 mod scan;
+mod tombstone_gc;
 
 use super::bugs::Bug;
 use super::layout::Layout;
-use super::machine::{Durable, Process, ProcessTurn};
-use super::message::{Booted, Message, Note, Reply, Request, Timer, Why, Write};
-use super::record::{Cells, Record, is_dead, settle};
+use super::machine::{Durable, Process, ProcessContext};
+use super::message::{
+    BootState, Message, QuorumEvent, ReplicationReason, Reply, Request, Timer, Write,
+};
+use super::record::{Cells, Record, is_tombstone, resolve_lww};
 use super::spec::Spec;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use collect::Confirming;
-use coordinate::{Getting, Putting};
-use refill::Refilling;
-use scan::Scanning;
+use coordinator::{PendingGet, PendingPut};
+use rebuild::RebuildCursors;
+use scan::PendingScan;
 use shardlab_base::machine::Input;
 use shardlab_base::{NodeId, Time};
-use shardlab_quorum::Hints;
+use shardlab_quorum::HintStore;
 use shardlab_storage::{CowMap, Key};
+use tombstone_gc::PendingPurge;
 
-pub use entropy::DEPTH;
+pub use anti_entropy::MERKLE_DEPTH;
 
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
@@ -47,77 +49,81 @@ pub struct NodeConfig {
 pub struct Node {
     config: Rc<NodeConfig>,
     records: CowMap<Record>,
-    hints: Hints<Record>,
+    hints: HintStore<Record>,
     /// Sequence number of the last disk write since startup.
-    ordered: u32,
+    writes_issued: u32,
     /// Sequence number of the latest write to each ring position.
-    under_way: BTreeMap<u64, u32>,
+    unsynced: BTreeMap<u64, u32>,
     token: u32,
-    gets: BTreeMap<u32, Getting>,
-    puts: BTreeMap<u32, Putting>,
-    scans: BTreeMap<u32, Scanning>,
+    gets: BTreeMap<u32, PendingGet>,
+    puts: BTreeMap<u32, PendingPut>,
+    scans: BTreeMap<u32, PendingScan>,
     /// IDs of the hints being delivered, by token.
-    handing: BTreeMap<u32, u64>,
-    confirming: BTreeMap<u32, Confirming>,
+    handoffs: BTreeMap<u32, u64>,
+    pending_purges: BTreeMap<u32, PendingPurge>,
     /// When this incarnation first saw each tombstone, by ring position.
-    dead: BTreeMap<u64, Time>,
+    tombstone_since: BTreeMap<u64, Time>,
     /// Nodes that timed out and have not been heard from since.
     suspects: Vec<NodeId>,
     /// Round-robin index of the next anti-entropy peer.
-    partner: usize,
+    next_peer: usize,
     /// Per peer, the ring position at which a diff too large for one message resumes.
-    cursors: BTreeMap<NodeId, u64>,
-    refilling: Refilling,
+    diff_cursors: BTreeMap<NodeId, u64>,
+    rebuild_cursors: RebuildCursors,
     /// Identifies this incarnation's rebuild requests.
-    refill_token: u32,
+    rebuild_token: u32,
     /// The rebuild is durable once this many writes have completed.
-    whole_after: Option<u32>,
+    rebuild_write_seq: Option<u32>,
     /// When a live value was last forwarded as a hint or by a non-replica coordinator, by ring
     /// position.
-    sent: BTreeMap<u64, Time>,
+    hint_sent_at: BTreeMap<u64, Time>,
     /// Tombstone collection resumes after this key.
-    confirm_after: Option<Key>,
+    gc_cursor: Option<Key>,
 }
 
 impl Node {
-    pub fn boot(config: &Rc<NodeConfig>, disk: &Durable, turn: &mut ProcessTurn<'_>) -> Self {
+    pub fn boot(config: &Rc<NodeConfig>, disk: &Durable, ctx: &mut ProcessContext<'_>) -> Self {
         let spec = &config.spec;
-        let kept = disk.hints.values().cloned();
+        let stored_hints = disk.hints.values().cloned();
         let mut node = Self {
             config: config.clone(),
             records: disk.records.clone(),
-            hints: Hints::restored(spec.hint_room as usize, spec.lasts(), kept),
-            ordered: 0,
-            under_way: BTreeMap::new(),
+            hints: HintStore::restored(
+                spec.max_hints as usize,
+                spec.effective_hint_ttl(),
+                stored_hints,
+            ),
+            writes_issued: 0,
+            unsynced: BTreeMap::new(),
             // Random, so that replies to an earlier incarnation do not match.
-            token: turn.rng.bits() as u32,
+            token: ctx.rng.next_u64() as u32,
             gets: BTreeMap::new(),
             puts: BTreeMap::new(),
             scans: BTreeMap::new(),
-            handing: BTreeMap::new(),
-            confirming: BTreeMap::new(),
-            dead: BTreeMap::new(),
+            handoffs: BTreeMap::new(),
+            pending_purges: BTreeMap::new(),
+            tombstone_since: BTreeMap::new(),
             suspects: Vec::new(),
-            partner: 0,
-            cursors: BTreeMap::new(),
-            refilling: Refilling::new(),
-            refill_token: 0,
-            whole_after: None,
-            sent: BTreeMap::new(),
-            confirm_after: None,
+            next_peer: 0,
+            diff_cursors: BTreeMap::new(),
+            rebuild_cursors: RebuildCursors::new(),
+            rebuild_token: 0,
+            rebuild_write_seq: None,
+            hint_sent_at: BTreeMap::new(),
+            gc_cursor: None,
         };
         let records: Vec<Record> = node.records.iter().cloned().collect();
         let hints: Vec<(u64, Record)> =
-            node.hints.iter().map(|hint| (hint.number, hint.what.clone())).collect();
-        let homes = |record: &Record| config.layout.preference(&record.key).homes.into();
-        let homes: Vec<Rc<[NodeId]>> = records.iter().map(homes).collect();
-        let (records, hints, homes) = (records.into(), hints.into(), homes.into());
-        let emptied = disk.emptied;
-        turn.note(Note::Booted(Box::new(Booted { records, hints, homes, emptied })));
-        node.arm_handoff(turn);
-        node.arm_entropy(true, turn);
-        node.arm_collect(turn);
-        node.begin_refill(disk, turn);
+            node.hints.iter().map(|hint| (hint.id, hint.payload.clone())).collect();
+        let replicas = |record: &Record| config.layout.preference_list(&record.key).replicas.into();
+        let replicas: Vec<Rc<[NodeId]>> = records.iter().map(replicas).collect();
+        let (records, hints, replicas) = (records.into(), hints.into(), replicas.into());
+        let wiped = disk.wiped;
+        ctx.trace(QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped })));
+        node.schedule_handoff(ctx);
+        node.schedule_anti_entropy(true, ctx);
+        node.schedule_gc(ctx);
+        node.start_rebuild(disk, ctx);
         node
     }
 
@@ -127,7 +133,7 @@ impl Node {
     }
 
     #[must_use]
-    pub fn hints(&self) -> &Hints<Record> {
+    pub fn hints(&self) -> &HintStore<Record> {
         &self.hints
     }
 
@@ -138,8 +144,8 @@ impl Node {
     }
 
     #[must_use]
-    pub fn is_refilling(&self) -> bool {
-        !self.refilling.is_empty()
+    pub fn is_rebuilding(&self) -> bool {
+        !self.rebuild_cursors.is_empty()
     }
 
     #[must_use]
@@ -147,98 +153,109 @@ impl Node {
         &self.config
     }
 
-    fn has(&self, bug: Bug) -> bool {
+    fn has_bug(&self, bug: Bug) -> bool {
         self.config.bugs.contains(&bug)
     }
 
-    pub fn step(&mut self, input: Input<Process>, turn: &mut ProcessTurn<'_>) {
-        if self.ordered == turn.landed {
-            self.under_way.clear();
+    pub fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
+        if self.writes_issued == ctx.completed_writes {
+            self.unsynced.clear();
         }
         match input {
             Input::Message { from, message } => {
                 self.suspects.retain(|node| *node != from);
-                self.hear(from, message, turn);
+                self.on_message(from, message, ctx);
             }
             Input::Timer(timer) => match timer {
-                Timer::Wait(token) => self.waited(token, turn),
-                Timer::Own(token) => self.own_landed(token, turn),
-                Timer::OwnHint(token) => self.own_hint_landed(token, turn),
-                Timer::Handoff => self.hand_over(turn),
-                Timer::AntiEntropy => self.compare_next(turn),
-                Timer::Collect => self.collect(turn),
-                Timer::Refill => self.ask_for_refill(turn),
-                Timer::Next | Timer::Timeout(_) => {}
+                Timer::QuorumTimeout(token) => self.on_quorum_timeout(token, ctx),
+                Timer::LocalWriteDurable(token) => self.on_local_write_durable(token, ctx),
+                Timer::LocalHintDurable(token) => self.on_local_hint_durable(token, ctx),
+                Timer::Handoff => self.deliver_hints(ctx),
+                Timer::AntiEntropy => self.sync_with_next_peer(ctx),
+                Timer::TombstoneGc => self.collect_tombstones(ctx),
+                Timer::Rebuild => self.request_rebuild_pages(ctx),
+                Timer::NextOp | Timer::Timeout(_) => {}
             },
             Input::Request { id, request } => {
                 if request == Request::Repair {
-                    self.compare_all(turn);
+                    self.sync_with_all_peers(ctx);
                 }
-                turn.reply(id, Reply::Noted);
+                ctx.reply(id, Reply::Accepted);
             }
-            Input::WriteFailed(_) => turn.halt(),
+            Input::WriteFailed(_) => ctx.halt(),
         }
     }
 
-    fn hear(&mut self, from: NodeId, message: Message, turn: &mut ProcessTurn<'_>) {
+    fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
-            Message::Get { op, key, level } => self.get(from, op, key, level, turn),
-            Message::Put(put) => self.put(from, *put, turn),
-            Message::Scan { op, from: first, count } => self.scan(from, op, (first, count), turn),
+            Message::Get { op, key, level } => self.coordinate_get(from, op, key, level, ctx),
+            Message::Put(put) => self.put(from, *put, ctx),
+            Message::Scan { op, from: first, count } => {
+                self.coordinate_scan(from, op, (first, count), ctx)
+            }
             Message::ReadRange { token, from: first, count } => {
-                if let Some(records) = self.range(&first, count) {
-                    turn.fence();
-                    turn.send(from, Message::HoldsRange { token, records });
+                if let Some(records) = self.read_range(&first, count) {
+                    ctx.fence();
+                    ctx.send(from, Message::ReadRangeReply { token, records });
                 }
             }
-            Message::HoldsRange { token, records } => self.ranged(from, token, records, turn),
-            Message::Read { token, key } if !self.is_whole(&key) => {
-                turn.send(from, Message::Unknown { token });
+            Message::ReadRangeReply { token, records } => {
+                self.on_range_reply(from, token, records, ctx)
             }
-            Message::Unknown { token } => self.refused(from, token, turn),
-            Message::Refill { token, after } => self.refill(from, token, after, turn),
-            Message::Refilled(it) if it.token == self.refill_token => {
-                self.refilled(from, (it.after, it.until), &it.records, turn);
+            Message::Read { token, key } if !self.is_rebuilt(&key) => {
+                ctx.send(from, Message::Rebuilding { token });
+            }
+            Message::Rebuilding { token } => self.on_read_refused(from, token, ctx),
+            Message::Rebuild { token, after } => self.on_rebuild_request(from, token, after, ctx),
+            Message::RebuildReply(it) if it.token == self.rebuild_token => {
+                self.on_rebuild_page(from, (it.after, it.until), &it.records, ctx);
             }
             // Addressed to an earlier incarnation; the disk may have been wiped again since.
-            Message::Refilled(_) => {}
+            Message::RebuildReply(_) => {}
             Message::Read { token, key } => {
                 let cells = self.cells(&key);
-                self.fence(&key, turn);
-                turn.send(from, Message::Holds { token, cells });
+                self.fence(&key, ctx);
+                ctx.send(from, Message::ReadReply { token, cells });
             }
-            Message::Holds { token, cells } => self.answered(from, token, &cells, turn),
-            Message::Replicate { token, record, why, home } => match why {
-                Why::StandIn => self.stand_in(from, token, home, *record, turn),
-                Why::Confirm => {
-                    if self.confirms(&record, turn) {
-                        self.fence(&record.key, turn);
-                        turn.send(from, Message::Replicated { token });
+            Message::ReadReply { token, cells } => self.on_read_reply(from, token, &cells, ctx),
+            Message::Replicate { token, record, reason, hint_target } => match reason {
+                ReplicationReason::Hint => {
+                    self.on_hint_request(from, token, hint_target, *record, ctx)
+                }
+                ReplicationReason::ConfirmTombstone => {
+                    if self.confirm_tombstone(&record, ctx) {
+                        self.fence(&record.key, ctx);
+                        ctx.send(from, Message::ReplicateAck { token });
                     }
                 }
-                Why::Write | Why::Repair | Why::Handoff | Why::Refill => {
-                    if !self.take_in(&record, why, turn) {
-                        self.fence(&record.key, turn);
+                ReplicationReason::Write
+                | ReplicationReason::Repair
+                | ReplicationReason::Handoff
+                | ReplicationReason::Rebuild => {
+                    if !self.merge_record(&record, reason, ctx) {
+                        self.fence(&record.key, ctx);
                     }
-                    turn.send(from, Message::Replicated { token });
+                    ctx.send(from, Message::ReplicateAck { token });
                 }
             },
-            Message::Replicated { token } => {
-                self.copied(from, token, turn);
-                self.handed_over(token, turn);
-                self.confirmed(from, token, turn);
+            Message::ReplicateAck { token } => {
+                self.on_replicate_ack(from, token, ctx);
+                self.on_hint_delivered(token, ctx);
+                self.on_tombstone_confirmed(from, token, ctx);
             }
-            Message::Compare { tree } => self.compare(from, &tree, turn),
-            Message::Differs(it) => {
-                self.differs(from, &it.leaves, (it.after, it.until), &it.records, turn);
+            Message::CompareTree { tree } => self.on_compare_tree(from, &tree, ctx),
+            Message::TreeDiff(it) => {
+                self.on_tree_diff(from, &it.leaves, (it.after, it.until), &it.records, ctx);
             }
-            Message::Missing { records } => self.take_in_all(from, &records, Why::Repair, turn),
+            Message::MissingRecords { records } => {
+                self.merge_from_peer(from, &records, ReplicationReason::Repair, ctx)
+            }
             // A rejected hint does not count toward the quorum; keep waiting.
-            Message::NoRoom { .. } => {}
+            Message::HintStoreFull { .. } => {}
             // Addressed to clients only.
-            Message::Rows { .. }
-            | Message::Found { .. }
-            | Message::Written { .. }
+            Message::ScanReply { .. }
+            | Message::GetReply { .. }
+            | Message::PutReply { .. }
             | Message::Failed { .. } => {}
         }
     }
@@ -250,27 +267,27 @@ impl Node {
     }
 
     /// Delays subsequent effects until the last write to `key` is durable.
-    fn fence(&self, key: &Key, turn: &mut ProcessTurn<'_>) {
-        if self.under_way.get(&key.position()).is_some_and(|number| *number > turn.landed) {
-            turn.fence();
+    fn fence(&self, key: &Key, ctx: &mut ProcessContext<'_>) {
+        if self.unsynced.get(&key.position()).is_some_and(|number| *number > ctx.completed_writes) {
+            ctx.fence();
         }
     }
 
-    fn save(&mut self, write: Write, turn: &mut ProcessTurn<'_>) {
-        self.ordered = self.ordered.wrapping_add(1);
+    fn persist(&mut self, write: Write, ctx: &mut ProcessContext<'_>) {
+        self.writes_issued = self.writes_issued.wrapping_add(1);
         match &write {
-            Write::Record(record) => self.mark(record.key.position()),
+            Write::Record(record) => self.mark_unsynced(record.key.position()),
             Write::Records(records) => {
-                records.iter().for_each(|record| self.mark(record.key.position()));
+                records.iter().for_each(|record| self.mark_unsynced(record.key.position()));
             }
-            Write::Forget(key) => self.mark(key.position()),
-            Write::Hint(_) | Write::HintDone(_) | Write::Whole => {}
+            Write::RemoveKey(key) => self.mark_unsynced(key.position()),
+            Write::Hint(_) | Write::RemoveHint(_) | Write::RebuildComplete => {}
         }
-        turn.save(write);
+        ctx.persist(write);
     }
 
-    fn mark(&mut self, position: u64) {
-        self.under_way.insert(position, self.ordered);
+    fn mark_unsynced(&mut self, position: u64) {
+        self.unsynced.insert(position, self.writes_issued);
     }
 
     fn next_token(&mut self) -> u32 {
@@ -279,78 +296,104 @@ impl Node {
     }
 
     /// The result of merging `record` with the local one; `None` if nothing changes.
-    fn merged(&self, record: &Record, why: Why, turn: &ProcessTurn<'_>) -> Option<Record> {
-        let known = self.records.get(&record.key);
-        let needs_copy = match why {
+    fn merged(
+        &self,
+        record: &Record,
+        reason: ReplicationReason,
+        ctx: &ProcessContext<'_>,
+    ) -> Option<Record> {
+        let existing = self.records.get(&record.key);
+        let needs_copy = match reason {
             // The sender counts on this copy, even of a tombstone that has expired by the local
             // clock. A wiped disk may have held one of its few copies.
-            Why::Write | Why::Handoff | Why::StandIn | Why::Refill => true,
+            ReplicationReason::Write
+            | ReplicationReason::Handoff
+            | ReplicationReason::Hint
+            | ReplicationReason::Rebuild => true,
             // An expired tombstone with no local value to shadow was either purged or never needed.
-            Why::Repair | Why::Confirm => !record.is_past(self.config.spec.grace, turn.wall),
+            ReplicationReason::Repair | ReplicationReason::ConfirmTombstone => {
+                !record.is_expired_tombstone(self.config.spec.gc_grace, ctx.wall)
+            }
         };
-        if known.is_none() && !needs_copy {
+        if existing.is_none() && !needs_copy {
             return None;
         }
-        let mut cells = known.map(|known| (*known.cells).clone()).unwrap_or_default();
-        if why == Why::Repair && self.has(Bug::BlindRepair) {
+        let mut cells = existing.map(|existing| (*existing.cells).clone()).unwrap_or_default();
+        if reason == ReplicationReason::Repair && self.has_bug(Bug::BlindRepair) {
             return (cells != *record.cells).then(|| record.clone());
         }
         let is_new = cells.merge(&record.cells);
         if self.config.spec.lww {
-            settle(&mut cells);
+            resolve_lww(&mut cells);
         }
         is_new.then(|| Record { key: record.key.clone(), cells: Rc::new(cells) })
     }
 
     /// Returns whether the merge changed the record, in which case a disk write was issued.
-    fn take_in(&mut self, record: &Record, why: Why, turn: &mut ProcessTurn<'_>) -> bool {
-        let Some(merged) = self.merged(record, why, turn) else { return false };
-        self.hold(merged, why, turn);
+    fn merge_record(
+        &mut self,
+        record: &Record,
+        reason: ReplicationReason,
+        ctx: &mut ProcessContext<'_>,
+    ) -> bool {
+        let Some(merged) = self.merged(record, reason, ctx) else { return false };
+        self.store_record(merged, reason, ctx);
         true
     }
 
     /// Overwrites the local record without merging.
-    fn hold(&mut self, record: Record, why: Why, turn: &mut ProcessTurn<'_>) {
-        if self.has(Bug::NoTombstones) && is_dead(&record.cells) {
+    fn store_record(
+        &mut self,
+        record: Record,
+        reason: ReplicationReason,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if self.has_bug(Bug::NoTombstones) && is_tombstone(&record.cells) {
             let key = record.key;
-            if self.records.take(&key).is_some() {
-                self.save(Write::Forget(Box::new(key.clone())), turn);
-                turn.note(Note::Removed(key));
+            if self.records.remove(&key).is_some() {
+                self.persist(Write::RemoveKey(Box::new(key.clone())), ctx);
+                ctx.trace(QuorumEvent::Removed(key));
             }
             return;
         }
         self.records.put(record.clone());
-        self.save(Write::Record(Box::new(record.clone())), turn);
-        turn.note(Note::Stored(record, why));
+        self.persist(Write::Record(Box::new(record.clone())), ctx);
+        ctx.trace(QuorumEvent::Stored(record, reason));
     }
 
     /// Merges `records` in one disk write. Merkle trees omit expired tombstones, so any that shadow
     /// an incoming value are sent back here.
-    fn take_in_all(
+    fn merge_from_peer(
         &mut self,
         from: NodeId,
         records: &[Record],
-        why: Why,
-        turn: &mut ProcessTurn<'_>,
+        reason: ReplicationReason,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let (grace, wall) = (self.config.spec.grace, turn.wall);
-        let hides = |record: &Record| {
-            let own = self.records.get(&record.key)?;
-            (own.is_past(grace, wall) && own.cells != record.cells).then(|| own.clone())
+        let (grace, wall) = (self.config.spec.gc_grace, ctx.wall);
+        let shadowing_tombstone = |record: &Record| {
+            let local = self.records.get(&record.key)?;
+            (local.is_expired_tombstone(grace, wall) && local.cells != record.cells)
+                .then(|| local.clone())
         };
-        let hidden: Vec<Record> = records.iter().filter_map(hides).collect();
-        self.take_in_new(records, why, turn);
-        if !hidden.is_empty() {
-            turn.send(from, Message::Missing { records: hidden.into() });
+        let tombstones: Vec<Record> = records.iter().filter_map(shadowing_tombstone).collect();
+        self.merge_batch(records, reason, ctx);
+        if !tombstones.is_empty() {
+            ctx.send(from, Message::MissingRecords { records: tombstones.into() });
         }
     }
 
-    fn take_in_new(&mut self, records: &[Record], why: Why, turn: &mut ProcessTurn<'_>) {
+    fn merge_batch(
+        &mut self,
+        records: &[Record],
+        reason: ReplicationReason,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let new: Vec<Record> =
-            records.iter().filter_map(|record| self.merged(record, why, turn)).collect();
-        if self.has(Bug::NoTombstones) {
+            records.iter().filter_map(|record| self.merged(record, reason, ctx)).collect();
+        if self.has_bug(Bug::NoTombstones) {
             for record in new {
-                self.hold(record, why, turn);
+                self.store_record(record, reason, ctx);
             }
             return;
         }
@@ -361,9 +404,9 @@ impl Node {
         for record in new.iter() {
             self.records.put(record.clone());
         }
-        self.save(Write::Records(new.clone()), turn);
+        self.persist(Write::Records(new.clone()), ctx);
         for record in new.iter() {
-            turn.note(Note::Stored(record.clone(), why));
+            ctx.trace(QuorumEvent::Stored(record.clone(), reason));
         }
     }
 }

@@ -1,9 +1,9 @@
 //! Versioned values and sibling sets.
 
 use alloc::rc::Rc;
-use shardlab_base::hash::Fold;
-use shardlab_base::{Span, Time};
-use shardlab_quorum::{Actor, Context, Siblings};
+use shardlab_base::hash::StableHasher;
+use shardlab_base::{Duration, Time};
+use shardlab_quorum::{Actor, Siblings, VersionVector};
 use shardlab_storage::{Item, Key, Keyed, Value, Version};
 
 /// One version of a key.
@@ -38,17 +38,17 @@ impl Keyed for Record {
     }
 }
 
-pub const LOADER: Actor = Actor(0);
+pub const PRELOAD_ACTOR: Actor = Actor(0);
 
 /// A version and a dot.
-const CELL: u64 = 24;
+const CELL_OVERHEAD_BYTES: u64 = 24;
 /// Size of one causal context entry.
-const DOT: u64 = 16;
+const DOT_BYTES: u64 = 16;
 
 #[must_use]
 pub fn cells_bytes(cells: &Cells) -> u64 {
-    let values = cells.values().iter().map(|(_, cell)| CELL + cell.value.bytes());
-    values.sum::<u64>() + DOT * cells.context().dots().len() as u64
+    let values = cells.values().iter().map(|(_, cell)| CELL_OVERHEAD_BYTES + cell.value.bytes());
+    values.sum::<u64>() + DOT_BYTES * cells.context().dots().len() as u64
 }
 
 /// The sibling with the greatest version; dots break ties.
@@ -59,28 +59,28 @@ pub fn newest(cells: &Cells) -> Option<&Cell> {
 }
 
 /// Last write wins: keeps the value of the greatest version.
-pub fn settle(cells: &mut Cells) {
-    cells.settle(|cell| cell.version);
+pub fn resolve_lww(cells: &mut Cells) {
+    cells.resolve_lww(|cell| cell.version);
 }
 
 /// Hashes both the values and the causal context.
 #[must_use]
 pub fn digest(cells: &Cells) -> u64 {
-    Fold::of(cells)
+    StableHasher::of(cells)
 }
 
 /// Whether every sibling is a tombstone.
 #[must_use]
-pub fn is_dead(cells: &Cells) -> bool {
-    cells.values().iter().all(|(_, cell)| cell.value == Value::Gone)
+pub fn is_tombstone(cells: &Cells) -> bool {
+    cells.values().iter().all(|(_, cell)| cell.value == Value::Tombstone)
 }
 
 impl Record {
     #[must_use]
-    pub fn loaded(item: Item) -> Self {
+    pub fn preloaded(item: Item) -> Self {
         let mut cells = Cells::default();
         let cell = Cell { version: item.version, value: item.value };
-        cells.write(&Context::default(), LOADER, cell);
+        cells.write(&VersionVector::default(), PRELOAD_ACTOR, cell);
         Self { key: item.key, cells: Rc::new(cells) }
     }
 
@@ -91,13 +91,14 @@ impl Record {
 
     /// Whether every sibling is a tombstone older than `grace`.
     #[must_use]
-    pub fn is_past(&self, grace: Span, wall: Time) -> bool {
-        let old = |version: Version| wall.since(Time(version.0 >> 8)) > grace;
-        is_dead(&self.cells) && self.cells.values().iter().all(|(_, cell)| old(cell.version))
+    pub fn is_expired_tombstone(&self, grace: Duration, wall: Time) -> bool {
+        let is_expired = |version: Version| wall.since(Time(version.0 >> 8)) > grace;
+        is_tombstone(&self.cells)
+            && self.cells.values().iter().all(|(_, cell)| is_expired(cell.version))
     }
 
     #[must_use]
-    pub fn item(&self) -> Option<Item> {
+    pub fn newest_item(&self) -> Option<Item> {
         let cell = newest(&self.cells)?;
         Some(Item { key: self.key.clone(), version: cell.version, value: cell.value.clone() })
     }

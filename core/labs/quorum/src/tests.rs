@@ -2,171 +2,196 @@
 
 mod deletes;
 mod hints;
-mod law;
+mod invariants;
 mod repair;
 
 use super::bugs::Bug;
-use super::law::{Law, Watch};
+use super::invariants::{QuorumChecker, QuorumInvariant};
 use super::layout::Layout;
-use super::message::{Booted, Coordinated, Note, Request, Why, Writes};
-use super::reach::{ClientConfig, Start};
+use super::message::{
+    BootState, CoordinatedWrite, QuorumEvent, ReplicationReason, Request, WriteInvocation,
+};
 use super::record::{Cell, Cells, Record};
+use super::router::{ClientConfig, QuorumRouterConfig};
 use super::{Config, Process, Spec};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Span, Time};
-use shardlab_quorum::{Actor, Context, Dot, Level, Site};
-use shardlab_runtime::client::{Noted, Outcome, Reply};
-use shardlab_sim::{Cut, DiskProfile, Event, Kind, LinkProfile, Side, World};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_quorum::{Actor, ConsistencyLevel, Dot, NodeLocation, VersionVector};
+use shardlab_runtime::client::{NodeEvent, Outcome, Reply};
+use shardlab_sim::{
+    DiskProfile, Event, LinkProfile, NetworkPartition, NodeSelector, SimEventKind, World,
+};
 use shardlab_storage::{Item, Key, Value, Version};
 
 /// Storage nodes have IDs `0..nodes`; two clients follow.
-struct Store {
+struct TestCluster {
     world: World<Process>,
     layout: Rc<Layout>,
     nodes: u32,
-    laws: Watch,
-    notes: Vec<Note>,
+    checker: QuorumChecker,
+    events: Vec<QuorumEvent>,
     replies: Vec<Reply>,
 }
 
-impl Store {
+impl TestCluster {
     fn new(seed: u64, nodes: u32, spec: Spec, bugs: &[Bug]) -> Self {
-        let row: Vec<(NodeId, Rc<str>, Site)> = (0..nodes)
-            .map(|node| (NodeId(node), format!("n{node}").as_str().into(), Site::default()))
+        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..nodes)
+            .map(|node| (NodeId(node), format!("n{node}").as_str().into(), NodeLocation::default()))
             .collect();
-        let layout = Rc::new(Layout::new(&row, spec.replicas as usize));
+        let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
         let mut world = World::new(seed, LinkProfile::default());
-        let config = Rc::new(spec.build(layout.clone(), bugs));
+        let config = Rc::new(spec.node_config(layout.clone(), bugs));
         for node in 0..nodes {
             let config = Config::Node(config.clone());
             world.add(u64::from(node), config, DiskProfile::default());
         }
         for client in 0..2 {
-            let start = Start {
+            let start = QuorumRouterConfig {
                 layout: layout.clone(),
                 lww: spec.lww,
                 sloppy: spec.sloppy,
                 region: 0,
-                reads: spec.reads(),
-                writes: spec.writes(),
+                read_quorum: spec.read_quorum(),
+                write_quorum: spec.write_quorum(),
             };
-            let config = ClientConfig::new((Span::millis(150), Span::seconds(1)), start);
+            let config = ClientConfig::new((Duration::millis(150), Duration::seconds(1)), start);
             let config = Config::Client(Rc::new(config));
             world.add(100 + client, config, DiskProfile::default());
         }
-        let (laws, notes, replies) = (Watch::default(), Vec::new(), Vec::new());
-        let mut store = Self { world, layout, nodes, laws, notes, replies };
+        let (checker, events, replies) = (QuorumChecker::default(), Vec::new(), Vec::new());
+        let mut cluster = Self { world, layout, nodes, checker, events, replies };
         for node in 0..nodes + 2 {
-            store.act(|world, out| world.start(NodeId(node), out));
+            cluster.apply(|world, out| world.start(NodeId(node), out));
         }
-        store
+        cluster
     }
 
-    fn act(&mut self, act: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
+    fn apply(&mut self, apply: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
         let mut out = Vec::new();
-        act(&mut self.world, &mut out);
+        apply(&mut self.world, &mut out);
         for event in out {
             match event.kind {
-                Kind::Noted(Noted::Own(note)) => {
-                    self.laws.fold(event.node, event.at, event.seq, &note);
-                    self.notes.push(note);
+                SimEventKind::Traced(NodeEvent::Lab(traced)) => {
+                    self.checker.observe(event.node, event.at, event.seq, &traced);
+                    self.events.push(traced);
                 }
-                Kind::Replied { reply, .. } => self.replies.push(reply),
+                SimEventKind::Replied { reply, .. } => self.replies.push(reply),
                 _ => {}
             }
         }
     }
 
-    fn run(&mut self, span: Span) {
-        let until: Time = self.world.now() + span;
-        self.act(|world, out| {
-            while world.due().is_some_and(|due| due <= until) {
+    fn run(&mut self, duration: Duration) {
+        let until: Time = self.world.now() + duration;
+        self.apply(|world, out| {
+            while world.next_due().is_some_and(|due| due <= until) {
                 world.step(out);
             }
-            world.wait(until);
+            world.advance_to(until);
         });
     }
 
-    fn ask(&mut self, client: u32, request: Request) -> Outcome {
+    fn execute(&mut self, client: u32, request: Request) -> Outcome {
         let node = NodeId(self.nodes + client);
         let before = self.replies.len();
-        self.act(|world, out| {
+        self.apply(|world, out| {
             world.request(node, request, out);
         });
-        self.run(Span::millis(1_300));
+        self.run(Duration::millis(1_300));
         match self.replies.get(before) {
-            Some(Reply::Ended(outcome)) => outcome.clone(),
+            Some(Reply::Completed(outcome)) => outcome.clone(),
             other => panic!("no end: {other:?}"),
         }
     }
 
-    fn put_by(&mut self, client: u32, key: &str, value: &str, level: Option<Level>) -> Outcome {
+    fn put_with_level(
+        &mut self,
+        client: u32,
+        key: &str,
+        value: &str,
+        level: Option<ConsistencyLevel>,
+    ) -> Outcome {
         let value = Value::Text(value.into());
-        self.ask(client, Request::Put(Key::new(key), Box::new(value), level))
+        self.execute(client, Request::Put(Key::new(key), Box::new(value), level))
     }
 
     fn put(&mut self, client: u32, key: &str, value: &str) {
-        let outcome = self.put_by(client, key, value, None);
+        let outcome = self.put_with_level(client, key, value, None);
         assert!(matches!(outcome, Outcome::Written(_)), "{outcome:?}");
     }
 
     fn delete(&mut self, client: u32, key: &str) {
-        let outcome = self.ask(client, Request::Put(Key::new(key), Box::new(Value::Gone), None));
+        let outcome =
+            self.execute(client, Request::Put(Key::new(key), Box::new(Value::Tombstone), None));
         assert!(matches!(outcome, Outcome::Written(_)), "{outcome:?}");
     }
 
-    fn get_by(&mut self, client: u32, key: &str, level: Option<Level>) -> Option<String> {
-        match self.ask(client, Request::Get(Key::new(key), level)) {
-            Outcome::Found(item) => Some(item.value.shown()),
+    fn get_with_level(
+        &mut self,
+        client: u32,
+        key: &str,
+        level: Option<ConsistencyLevel>,
+    ) -> Option<String> {
+        match self.execute(client, Request::Get(Key::new(key), level)) {
+            Outcome::Found(item) => Some(item.value.format()),
             Outcome::Absent => None,
             other => panic!("{other:?}"),
         }
     }
 
     fn get(&mut self, client: u32, key: &str) -> Option<String> {
-        self.get_by(client, key, None)
+        self.get_with_level(client, key, None)
     }
 
-    fn homes(&self, key: &str) -> Vec<NodeId> {
-        self.layout.preference(&Key::new(key)).homes
+    fn replicas(&self, key: &str) -> Vec<NodeId> {
+        self.layout.preference_list(&Key::new(key)).replicas
     }
 
     fn crash(&mut self, node: NodeId) {
-        self.act(|world, out| world.crash(node, out));
+        self.apply(|world, out| world.crash(node, out));
     }
 
     fn start(&mut self, node: NodeId) {
-        self.act(|world, out| world.start(node, out));
+        self.apply(|world, out| world.start(node, out));
     }
 
-    fn cut(&mut self, node: NodeId) {
-        let cut = Cut {
-            left: Side::These(Vec::from([node])),
-            right: Side::AllBut(Vec::from([node])),
+    fn isolate(&mut self, node: NodeId) {
+        let partition = NetworkPartition {
+            left: NodeSelector::Only(Vec::from([node])),
+            right: NodeSelector::AllExcept(Vec::from([node])),
             one_way: false,
         };
-        self.act(|world, out| world.cut(cut, out));
+        self.apply(|world, out| world.partition(partition, out));
     }
 
     fn heal(&mut self) {
-        self.act(World::heal);
+        self.apply(World::heal);
     }
 
-    fn count(&self, is: impl Fn(&Note) -> bool) -> usize {
-        self.notes.iter().filter(|note| is(note)).count()
+    fn count_events(&self, predicate: impl Fn(&QuorumEvent) -> bool) -> usize {
+        self.events.iter().filter(|event| predicate(event)).count()
     }
 
     /// Asserts that all invariants hold and that those in `tested` were exercised.
-    fn assert_held(&self, tested: &[Law]) {
-        for law in [Law::SeesLast, Law::Kept, Law::Converged, Law::DeletedStays] {
-            assert!(self.laws.holds(law), "{law:?}: {}", self.laws.measured(law));
+    fn assert_invariants(&self, tested: &[QuorumInvariant]) {
+        for invariant in [
+            QuorumInvariant::ReadsLatestWrite,
+            QuorumInvariant::Durability,
+            QuorumInvariant::Converged,
+            QuorumInvariant::NoResurrection,
+        ] {
+            assert!(
+                self.checker.holds(invariant),
+                "{invariant:?}: {}",
+                self.checker.summary(invariant)
+            );
         }
-        for law in tested {
-            assert_eq!(self.laws.idle(*law), None, "{law:?}");
+        for invariant in tested {
+            assert_eq!(self.checker.untested_reason(*invariant), None, "{invariant:?}");
         }
     }
 }
@@ -176,115 +201,131 @@ fn spec() -> Spec {
 }
 
 #[test]
-fn what_is_written_is_read_while_a_home_is_away_and_after_it_is_back() {
-    let mut store = Store::new(1, 5, spec(), &[]);
-    assert_eq!(store.get(0, "x"), None);
-    store.put(0, "x", "one");
-    assert_eq!(store.get(1, "x").as_deref(), Some("one"));
-    let homes = store.homes("x");
-    for home in &homes {
-        store.crash(*home);
-        let value = format!("without {}", home.0);
-        store.put(1, "x", &value);
-        assert_eq!(store.get(0, "x"), Some(value));
-        store.start(*home);
-        store.run(Span::seconds(2));
+fn reads_see_writes_across_replica_outages() {
+    let mut cluster = TestCluster::new(1, 5, spec(), &[]);
+    assert_eq!(cluster.get(0, "x"), None);
+    cluster.put(0, "x", "one");
+    assert_eq!(cluster.get(1, "x").as_deref(), Some("one"));
+    let replicas = cluster.replicas("x");
+    for replica in &replicas {
+        cluster.crash(*replica);
+        let value = format!("without {}", replica.0);
+        cluster.put(1, "x", &value);
+        assert_eq!(cluster.get(0, "x"), Some(value));
+        cluster.start(*replica);
+        cluster.run(Duration::seconds(2));
     }
-    store.delete(0, "x");
-    assert_eq!(store.get(1, "x"), None);
-    store.run(Span::seconds(3));
-    store.assert_held(&[Law::SeesLast, Law::Converged, Law::DeletedStays]);
-    assert!(store.count(|note| matches!(note, Note::HandedOver { .. })) > 0);
+    cluster.delete(0, "x");
+    assert_eq!(cluster.get(1, "x"), None);
+    cluster.run(Duration::seconds(3));
+    cluster.assert_invariants(&[
+        QuorumInvariant::ReadsLatestWrite,
+        QuorumInvariant::Converged,
+        QuorumInvariant::NoResurrection,
+    ]);
+    assert!(cluster.count_events(|event| matches!(event, QuorumEvent::HintDelivered { .. })) > 0);
 }
 
 #[test]
-fn levels_are_for_one_operation() {
-    let mut store = Store::new(3, 5, Spec { hints: false, ..spec() }, &[]);
-    let homes = store.homes("x");
-    store.crash(homes[0]);
-    let one = store.put_by(0, "x", "one", Some(Level::One));
+fn consistency_level_applies_per_operation() {
+    let mut cluster = TestCluster::new(3, 5, Spec { hints: false, ..spec() }, &[]);
+    let replicas = cluster.replicas("x");
+    cluster.crash(replicas[0]);
+    let one = cluster.put_with_level(0, "x", "one", Some(ConsistencyLevel::One));
     assert!(matches!(one, Outcome::Written(_)));
-    assert_eq!(store.put_by(0, "x", "all", Some(Level::All)), Outcome::Unknown);
-    store.crash(homes[1]);
-    assert_eq!(store.put_by(0, "x", "quorum", Some(Level::Quorum)), Outcome::Unknown);
-    assert!(store.get_by(1, "x", Some(Level::One)).is_some());
-    let get = Request::Get(Key::new("x"), Some(Level::Quorum));
-    assert_eq!(store.ask(1, get), Outcome::Unknown);
-    assert_eq!(store.put_by(0, "x", "four", Some(Level::Three)), Outcome::Unknown);
+    assert_eq!(
+        cluster.put_with_level(0, "x", "all", Some(ConsistencyLevel::All)),
+        Outcome::Unknown
+    );
+    cluster.crash(replicas[1]);
+    assert_eq!(
+        cluster.put_with_level(0, "x", "quorum", Some(ConsistencyLevel::Quorum)),
+        Outcome::Unknown
+    );
+    assert!(cluster.get_with_level(1, "x", Some(ConsistencyLevel::One)).is_some());
+    let get = Request::Get(Key::new("x"), Some(ConsistencyLevel::Quorum));
+    assert_eq!(cluster.execute(1, get), Outcome::Unknown);
+    assert_eq!(
+        cluster.put_with_level(0, "x", "four", Some(ConsistencyLevel::Three)),
+        Outcome::Unknown
+    );
 }
 
 #[test]
-fn siblings_of_a_cut_are_seen_by_a_reader_and_gone_when_it_writes() {
+fn read_then_write_resolves_siblings_after_partition() {
     let spec = Spec { read: Some(1), write: Some(1), ..spec() };
-    let mut store = Store::new(4, 3, spec, &[]);
-    store.put(0, "x", "base");
-    assert_eq!(store.get(1, "x").as_deref(), Some("base"));
+    let mut cluster = TestCluster::new(4, 3, spec, &[]);
+    cluster.put(0, "x", "base");
+    assert_eq!(cluster.get(1, "x").as_deref(), Some("base"));
     // Each client has a replica on its side of the partition.
-    let lone = store.homes("x")[0];
-    let second = NodeId(store.nodes + 1);
-    let left = Side::These(Vec::from([lone, second]));
-    let right = Side::AllBut(Vec::from([lone, second]));
-    store.act(|world, out| world.cut(Cut { left, right, one_way: false }, out));
-    store.put(0, "x", "left");
-    store.put(1, "x", "right");
-    store.heal();
-    store.run(Span::seconds(4));
-    assert!(store.get(0, "x").is_some());
-    assert!(store.count(|note| matches!(note, Note::Siblings { count: 2, .. })) > 0);
-    store.put(0, "x", "both");
-    store.run(Span::seconds(4));
-    store.notes.clear();
-    assert_eq!(store.get(1, "x").as_deref(), Some("both"));
-    assert_eq!(store.count(|note| matches!(note, Note::Siblings { .. })), 0);
-    assert!(store.laws.holds(Law::Converged));
+    let isolated = cluster.replicas("x")[0];
+    let second = NodeId(cluster.nodes + 1);
+    let left = NodeSelector::Only(Vec::from([isolated, second]));
+    let right = NodeSelector::AllExcept(Vec::from([isolated, second]));
+    cluster
+        .apply(|world, out| world.partition(NetworkPartition { left, right, one_way: false }, out));
+    cluster.put(0, "x", "left");
+    cluster.put(1, "x", "right");
+    cluster.heal();
+    cluster.run(Duration::seconds(4));
+    assert!(cluster.get(0, "x").is_some());
+    assert!(
+        cluster.count_events(|event| matches!(event, QuorumEvent::Siblings { count: 2, .. })) > 0
+    );
+    cluster.put(0, "x", "both");
+    cluster.run(Duration::seconds(4));
+    cluster.events.clear();
+    assert_eq!(cluster.get(1, "x").as_deref(), Some("both"));
+    assert_eq!(cluster.count_events(|event| matches!(event, QuorumEvent::Siblings { .. })), 0);
+    assert!(cluster.checker.holds(QuorumInvariant::Converged));
 }
 
 #[test]
-fn under_last_write_wins_a_clock_that_is_ahead_takes_the_later_write() {
+fn lww_loses_later_write_under_clock_skew() {
     for skew in [0, 5_000_000] {
-        let mut store = Store::new(12, 3, Spec { lww: true, ..spec() }, &[]);
-        let ahead = NodeId(store.nodes);
-        store.act(|world, out| world.skew(ahead, skew, out));
-        store.put(0, "x", "first");
-        store.put(1, "x", "second");
-        let found = store.get(1, "x");
-        let wanted = if skew == 0 { "second" } else { "first" };
-        assert_eq!(found.as_deref(), Some(wanted));
-        assert_eq!(store.laws.holds(Law::SeesLast), skew == 0);
-        assert_eq!(store.laws.idle(Law::SeesLast), None);
+        let mut cluster = TestCluster::new(12, 3, Spec { lww: true, ..spec() }, &[]);
+        let ahead = NodeId(cluster.nodes);
+        cluster.apply(|world, out| world.skew(ahead, skew, out));
+        cluster.put(0, "x", "first");
+        cluster.put(1, "x", "second");
+        let found = cluster.get(1, "x");
+        let expected = if skew == 0 { "second" } else { "first" };
+        assert_eq!(found.as_deref(), Some(expected));
+        assert_eq!(cluster.checker.holds(QuorumInvariant::ReadsLatestWrite), skew == 0);
+        assert_eq!(cluster.checker.untested_reason(QuorumInvariant::ReadsLatestWrite), None);
     }
 }
 
 #[test]
-fn two_writes_of_one_instant_or_of_a_clock_that_was_set_back_are_two_writes() {
+fn client_versions_increase_despite_clock() {
     for (lww, skew) in [(true, 0), (false, 0), (true, -60_000_000)] {
-        let mut store = Store::new(14, 3, Spec { lww, read_repair: false, ..spec() }, &[]);
-        store.put(0, "x", "warm");
-        let client = NodeId(store.nodes);
-        store.act(|world, out| world.skew(client, skew, out));
+        let mut cluster = TestCluster::new(14, 3, Spec { lww, read_repair: false, ..spec() }, &[]);
+        cluster.put(0, "x", "warm");
+        let client = NodeId(cluster.nodes);
+        cluster.apply(|world, out| world.skew(client, skew, out));
         for value in ["first", "second"] {
             let value = Box::new(Value::Text(value.into()));
-            store.act(|world, out| {
+            cluster.apply(|world, out| {
                 world.request(client, Request::Put(Key::new("x"), value, None), out);
             });
         }
-        store.run(Span::seconds(1));
-        let found = store.get_by(1, "x", Some(Level::All));
+        cluster.run(Duration::seconds(1));
+        let found = cluster.get_with_level(1, "x", Some(ConsistencyLevel::All));
         assert_eq!(found.as_deref(), Some("second"), "lww {lww}, skew {skew}");
-        assert_eq!(store.count(|note| matches!(note, Note::Coordinated(_))), 3);
+        assert_eq!(cluster.count_events(|event| matches!(event, QuorumEvent::Coordinated(_))), 3);
     }
 }
 
 #[test]
-fn a_client_that_starts_anew_gives_its_operations_other_numbers() {
-    let mut store = Store::new(15, 3, spec(), &[]);
-    store.put(0, "x", "one");
-    let client = NodeId(store.nodes);
-    store.crash(client);
-    store.start(client);
-    store.put(0, "x", "two");
-    let numbers = store.notes.iter().filter_map(|note| match note {
-        Note::Writes(it) => Some(it.op),
+fn restarted_client_uses_fresh_operation_ids() {
+    let mut cluster = TestCluster::new(15, 3, spec(), &[]);
+    cluster.put(0, "x", "one");
+    let client = NodeId(cluster.nodes);
+    cluster.crash(client);
+    cluster.start(client);
+    cluster.put(0, "x", "two");
+    let numbers = cluster.events.iter().filter_map(|event| match event {
+        QuorumEvent::WriteInvoked(it) => Some(it.op),
         _ => None,
     });
     let numbers: Vec<u32> = numbers.collect();
@@ -292,37 +333,45 @@ fn a_client_that_starts_anew_gives_its_operations_other_numbers() {
 }
 
 #[test]
-fn a_level_that_an_operation_names_is_met_by_copies_alone() {
-    let mut store = Store::new(17, 6, Spec { sloppy: true, entropy: None, ..spec() }, &[]);
-    for home in store.homes("x") {
-        store.crash(home);
+fn hints_satisfy_only_any_and_default_levels() {
+    let mut cluster =
+        TestCluster::new(17, 6, Spec { sloppy: true, anti_entropy_interval: None, ..spec() }, &[]);
+    for replica in cluster.replicas("x") {
+        cluster.crash(replica);
     }
-    for level in [Level::One, Level::Quorum, Level::All] {
-        assert_eq!(store.put_by(0, "x", "level", Some(level)), Outcome::Unknown, "{level:?}");
+    for level in [ConsistencyLevel::One, ConsistencyLevel::Quorum, ConsistencyLevel::All] {
+        assert_eq!(
+            cluster.put_with_level(0, "x", "level", Some(level)),
+            Outcome::Unknown,
+            "{level:?}"
+        );
     }
-    for level in [Some(Level::Any), None] {
-        let outcome = store.put_by(0, "x", "hints", level);
+    for level in [Some(ConsistencyLevel::Any), None] {
+        let outcome = cluster.put_with_level(0, "x", "hints", level);
         assert!(matches!(outcome, Outcome::Written(_)), "{level:?}: {outcome:?}");
     }
 }
 
 #[test]
-fn a_write_that_is_tried_at_every_home_is_one_write() {
-    let mut store = Store::new(21, 5, Spec { replicas: 5, hints: false, ..spec() }, &[]);
-    let homes = store.homes("x");
-    store.crash(homes[4]);
-    assert_eq!(store.put_by(0, "x", "one", Some(Level::All)), Outcome::Unknown);
-    let dots: Vec<Dot> = store
-        .notes
+fn retried_write_keeps_its_dot() {
+    let mut cluster = TestCluster::new(21, 5, Spec { replicas: 5, hints: false, ..spec() }, &[]);
+    let replicas = cluster.replicas("x");
+    cluster.crash(replicas[4]);
+    assert_eq!(
+        cluster.put_with_level(0, "x", "one", Some(ConsistencyLevel::All)),
+        Outcome::Unknown
+    );
+    let dots: Vec<Dot> = cluster
+        .events
         .iter()
-        .filter_map(|note| match note {
-            Note::Coordinated(took) => Some(took.dot),
+        .filter_map(|event| match event {
+            QuorumEvent::Coordinated(write) => Some(write.dot),
             _ => None,
         })
         .collect();
     assert!(!dots.is_empty() && dots.iter().all(|dot| *dot == dots[0]), "{dots:?}");
-    store.start(homes[4]);
-    store.run(Span::seconds(3));
-    assert_eq!(store.get_by(1, "x", Some(Level::All)).as_deref(), Some("one"));
-    assert_eq!(store.count(|note| matches!(note, Note::Siblings { .. })), 0);
+    cluster.start(replicas[4]);
+    cluster.run(Duration::seconds(3));
+    assert_eq!(cluster.get_with_level(1, "x", Some(ConsistencyLevel::All)).as_deref(), Some("one"));
+    assert_eq!(cluster.count_events(|event| matches!(event, QuorumEvent::Siblings { .. })), 0);
 }

@@ -1,189 +1,198 @@
 //! Builds a Raft cluster from a scenario: initial replicas, clients and nodes that join later.
 
 use super::bugs::Bug;
-use super::reach::{ClientConfig, Start};
+use super::keywords::READ_MODES;
 use super::read_mode::ReadMode;
 use super::replica::ReplicaConfig;
-use super::spec::{Founding, reading};
-use super::words::READINGS;
-use super::{Config, Message, Process, Request, Spec, fact, forgery, order, stale, words};
+use super::router::{ClientConfig, RouterConfig};
+use super::spec::{ReplicaBootstrap, parse_read_mode};
+use super::{Config, Message, Process, Request, Spec, admin, fact, keywords, mutation, stale_read};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_base::text::{Chapter, Entry};
-use shardlab_base::{NodeId, Role, Span};
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
+use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_raft::config::Flaw;
+use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
-use shardlab_runtime::lab::Deeds;
-use shardlab_runtime::lab::setup::{Builder, Change, Head, Newcomer, Operation, Setup};
-use shardlab_runtime::lab::{Bug as AnyBug, Forgery, Order, Past, Site, Step, Wish};
+use shardlab_runtime::lab::ScenarioActivity;
+use shardlab_runtime::lab::setup::{
+    Builder, ClientOperation, CommonConfig, JoiningNode, Setup, TopologyChange,
+};
+use shardlab_runtime::lab::{
+    AdminCommand, Bug as AnyBug, ClusterView, CommandGoal, ExplanationStep, MessageMutation,
+    TraceView,
+};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
-use shardlab_sim::Power;
+use shardlab_sim::PowerState;
 use shardlab_storage::Item;
 
-const FURNITURE_MAX: usize = 100_000;
+const MAX_PRELOADED_KEYS: usize = 100_000;
 /// Time allowed for readmitting a replica that lost its disk, absent other faults.
-const READMITTED: Span = Span::seconds(8);
+const READMISSION_TIME: Duration = Duration::seconds(8);
 
 /// Cluster-wide settings needed to configure replicas that join later.
 #[derive(Clone, Debug)]
-pub struct Built {
-    pub founders: Rc<[NodeId]>,
+pub struct RaftCluster {
+    pub initial_voters: Rc<[NodeId]>,
     /// The state of every replica before the first log entry.
     pub preloaded: Rc<[Item]>,
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: words::STATEMENTS,
-    options: words::OPTIONS,
-    negatable_options: words::WITHOUT,
-    operation_metrics: words::OF_OPERATIONS,
-    duration_metrics: words::TIMES,
-    events: words::EVENTS,
-    examples: words::EXAMPLES,
-    invariants: words::LAWS,
+    statements: keywords::STATEMENTS,
+    options: keywords::OPTIONS,
+    negatable_options: keywords::NEGATABLE_OPTIONS,
+    operation_metrics: keywords::OPERATION_METRICS,
+    duration_metrics: keywords::DURATION_METRICS,
+    events: keywords::EVENTS,
+    examples: keywords::EXAMPLES,
+    invariants: keywords::INVARIANTS,
     combined_invariant: "agreement",
-    metrics: words::METRICS,
-    votes: true,
-    suggested_expectation: words::CLAIM,
+    metrics: keywords::METRICS,
+    is_consensus_group: true,
+    suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: true,
-    operation_modes: READINGS,
-    commands: words::ORDERS,
-    read_modes: READINGS,
+    operation_modes: READ_MODES,
+    commands: keywords::COMMANDS,
+    read_modes: READ_MODES,
     faults: &["transfer", "members", "snapshot", "campaign"],
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
-    fn flaw(&self, bugs: &[AnyBug]) -> Option<&'static str> {
-        let shown = bugs.iter().any(|bug| bug.get::<Process>() == Some(Bug::LongLease));
-        (self.leases_too_long() && !shown).then(|| Flaw::LeaseLong.words())
+    fn misconfiguration(&self, bugs: &[AnyBug]) -> Option<&'static str> {
+        let bug_enabled = bugs.iter().any(|bug| bug.get::<Process>() == Some(Bug::LongLease));
+        (self.is_lease_too_long() && !bug_enabled).then(|| RaftConfigError::LeaseTooLong.message())
     }
 
-    fn word(&self, _: &Head) -> &'static str {
+    fn keyword(&self, _: &CommonConfig) -> &'static str {
         "raft"
     }
 
-    fn nodes(&self, head: &Head) -> u32 {
-        head.nodes + self.learners
+    fn nodes(&self, common: &CommonConfig) -> u32 {
+        common.nodes + self.learners
     }
 
-    fn bears(&self, head: &Head) -> Option<u32> {
-        Some(head.nodes.saturating_sub(1) / 2)
+    fn tolerated_disk_losses(&self, common: &CommonConfig) -> Option<u32> {
+        Some(common.nodes.saturating_sub(1) / 2)
     }
 
-    fn heals(&self) -> Option<Span> {
-        Some(READMITTED)
+    fn repair_time(&self) -> Option<Duration> {
+        Some(READMISSION_TIME)
     }
 
-    fn elects(&self) -> bool {
+    fn has_leader(&self) -> bool {
         true
     }
 
-    fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
+    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         false
     }
 }
 
 impl Setup for Spec {
-    type Built = Built;
+    type Built = RaftCluster;
     type Process = Process;
-    type Way = ReadMode;
-    type Own = order::Own;
+    type Mode = ReadMode;
+    type Command = admin::RaftCommand;
 
-    fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         // Every replica holds every key.
-        let (mut spec, mut head) = (Self::default(), Head::of(Strategy::ring(128)));
-        head.options(reader, |reader, head| spec.option(reader, &mut head.nodes))?;
-        spec.check(reader)?;
-        head.replicas = head.nodes;
-        Ok((spec, head))
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(128)));
+        common
+            .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
+        spec.validate(reader)?;
+        common.replicas = common.nodes;
+        Ok((spec, common))
     }
 
-    fn way(reader: &mut Reader<'_, '_>) -> Read<ReadMode> {
-        reading(reader)
+    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
+        parse_read_mode(reader)
     }
 
-    fn read_order(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, order::Own)> {
-        order::read(word, reader)
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, admin::RaftCommand)> {
+        admin::parse(keyword, reader)
     }
 
-    fn obey(
-        own: &order::Own,
+    fn command_request(
+        command: &admin::RaftCommand,
         _: &mut Self::Built,
-        site: Site<'_, Process>,
+        cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        order::obey(own, site, node)
+        admin::command_request(command, cluster, node)
     }
 
-    fn names(own: &order::Own) -> (Vec<&str>, bool) {
-        order::names(own)
+    fn referenced_nodes(command: &admin::RaftCommand) -> (Vec<&str>, bool) {
+        admin::referenced_nodes(command)
     }
 
-    fn restores(
-        own: &order::Own,
-        head: &Head,
-        stand_for: &dyn Fn(&str) -> Vec<String>,
+    fn restores_initial_state(
+        command: &admin::RaftCommand,
+        common: &CommonConfig,
+        expand_name: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool> {
-        order::restores(own, head, stand_for)
+        admin::restores_initial_members(command, common, expand_name)
     }
 
-    fn strained(
+    fn clock_drift_warning(
         &self,
-        clocks: (i32, i32),
-        ways: &mut dyn Iterator<Item = ReadMode>,
+        drift_range: (i32, i32),
+        modes: &mut dyn Iterator<Item = ReadMode>,
     ) -> Option<String> {
-        let leases = ways.chain([self.reading]).any(|way| way == ReadMode::Lease);
-        self.outlived(clocks).filter(|_| leases)
+        let uses_leases = modes.chain([self.read_mode]).any(|mode| mode == ReadMode::Lease);
+        self.lease_drift_warning(drift_range).filter(|_| uses_leases)
     }
 
-    fn chapters() -> Vec<Chapter> {
-        let read = |(word, _)| {
-            let bound = if word == "within" { " 500ms" } else { "" };
-            format!("at 1s    c1: get x by {word}{bound}")
+    fn chapters() -> Vec<ReferenceSection> {
+        let read = |(keyword, _)| {
+            let bound = if keyword == "within" { " 500ms" } else { "" };
+            format!("at 1s    c1: get x by {keyword}{bound}")
         };
-        let option = |(word, meaning): Entry| {
-            let said = meaning.rsplit(": ").next().unwrap_or_default();
-            let said = said.split(',').next().unwrap_or_default();
-            match word {
-                "nodes" => format!("raft     {said}"),
-                _ => format!("raft     5 nodes, {said}"),
+        let option = |(keyword, description): KeywordDoc| {
+            let example = description.rsplit(": ").next().unwrap_or_default();
+            let example = example.split(',').next().unwrap_or_default();
+            match keyword {
+                "nodes" => format!("raft     {example}"),
+                _ => format!("raft     5 nodes, {example}"),
             }
         };
         Vec::from([
-            Chapter::new("Ways to read", READINGS, read),
-            Chapter::new("A replicated store", words::OPTIONS, option),
+            ReferenceSection::new("Ways to read", READ_MODES, read),
+            ReferenceSection::new("A replicated store", keywords::OPTIONS, option),
         ])
     }
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> Built {
-        let voters = builder.cluster().head.nodes;
-        let all: Vec<NodeId> = (1..=voters + self.learners)
-            .map(|number| builder.enroll(&format!("n{number}"), Role::Replica))
+    fn build(&self, builder: &mut Builder<'_, Process>) -> RaftCluster {
+        let voters = builder.cluster().common.nodes;
+        let nodes: Vec<NodeId> = (1..=voters + self.learners)
+            .map(|number| builder.register_node(&format!("n{number}"), Role::Replica))
             .collect();
-        let founders: Vec<NodeId> = all.iter().copied().take(voters as usize).collect();
-        let mut members = Membership::of(founders.clone());
-        members.learners = all.iter().copied().filter(|node| !members.votes(*node)).collect();
-        let preloaded = builder.items(FURNITURE_MAX).into();
-        let built = Built { founders: founders.into(), preloaded };
-        let config = config(self, &built, members, None, builder);
-        for node in all {
+        let initial_voters: Vec<NodeId> = nodes.iter().copied().take(voters as usize).collect();
+        let mut members = Membership::from_voters(initial_voters.clone());
+        members.learners = nodes.iter().copied().filter(|node| !members.is_voter(*node)).collect();
+        let preloaded = builder.items(MAX_PRELOADED_KEYS).into();
+        let state = RaftCluster { initial_voters: initial_voters.into(), preloaded };
+        let config = replica_config(self, &state, members, None, builder);
+        for node in nodes {
             builder.install(node, Config::Replica(config.clone()));
         }
-        built
+        state
     }
 
-    fn in_line(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.in_line() } else { 0 }
+    fn queued_count(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.queued_count() } else { 0 }
     }
 
-    fn desk(built: &Built) -> NodeId {
-        built.founders.first().copied().unwrap_or(NodeId::WORLD)
+    fn coordinator(state: &RaftCluster) -> NodeId {
+        state.initial_voters.first().copied().unwrap_or(NodeId::WORLD)
     }
 
     fn preloaded(config: &Config) -> Option<Vec<Item>> {
@@ -193,87 +202,110 @@ impl Setup for Spec {
         }
     }
 
-    fn change(&self, built: &Built, change: &Change, builder: &mut Builder<'_, Process>) {
+    fn apply_change(
+        &self,
+        state: &RaftCluster,
+        change: &TopologyChange,
+        builder: &mut Builder<'_, Process>,
+    ) {
         match change {
-            Change::Join(newcomer) => join(self, built, newcomer, builder),
+            TopologyChange::Join(joining) => join(self, state, joining, builder),
             // There is no placement map to change. Leave requests go to the replica itself.
-            Change::Leave(_)
-            | Change::Weight(..)
-            | Change::Split(_)
-            | Change::Merge(_)
-            | Change::Move(..) => {}
+            TopologyChange::Leave(_)
+            | TopologyChange::Weight(..)
+            | TopologyChange::Split(_)
+            | TopologyChange::Merge(_)
+            | TopologyChange::Move(..) => {}
         }
     }
 
-    fn client(&self, _: &str, _: &Built, builder: &Builder<'_, Process>) -> Option<Config> {
-        let replicas = builder.of_role(Role::Replica).into();
-        let start = Start { replicas, reading: self.reading };
-        let config = ClientConfig::new(builder.cluster().head.timeout, start);
+    fn client_config(
+        &self,
+        _: &str,
+        _: &RaftCluster,
+        builder: &Builder<'_, Process>,
+    ) -> Option<Config> {
+        let replicas = builder.nodes_with_role(Role::Replica).into();
+        let start = RouterConfig { replicas, read_mode: self.read_mode };
+        let config = ClientConfig::new(builder.cluster().common.timeout, start);
         Some(Config::Client(Rc::new(config)))
     }
 
-    fn order(order: &Order) -> Option<Request> {
-        Some(match order {
-            Order::Leave => Request::Leave,
-            Order::Work(work) => Request::Work(work.clone()),
+    fn admin_request(command: &AdminCommand) -> Option<Request> {
+        Some(match command {
+            AdminCommand::Leave => Request::Leave,
+            AdminCommand::SetWorkload(workload) => Request::SetWorkload(workload.clone()),
             // Weights have no effect under full replication.
-            Order::Weight(_) => return None,
+            AdminCommand::Weight(_) => return None,
         })
     }
 
-    fn operate(operation: &Operation) -> Option<Request> {
+    fn client_request(operation: &ClientOperation) -> Option<Request> {
         let request = match operation {
-            Operation::Get(key) => Request::Get(key.clone()),
-            Operation::Put(key, value) => Request::Put(key.clone(), value.clone()),
-            Operation::Call(ops, None) => Request::Call(ops.clone(), None),
-            Operation::Call(ops, Some(way)) => {
-                Request::Call(ops.clone(), Some(*way.get::<Process>()?))
+            ClientOperation::Get(key) => Request::Get(key.clone()),
+            ClientOperation::Put(key, value) => Request::Put(key.clone(), value.clone()),
+            ClientOperation::Batch(ops, None) => Request::Batch(ops.clone(), None),
+            ClientOperation::Batch(ops, Some(mode)) => {
+                Request::Batch(ops.clone(), Some(*mode.get::<Process>()?))
             }
         };
         Some(request)
     }
 
-    fn leads(process: &Process) -> Option<u32> {
+    fn leader_term(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };
         let node = replica.raft();
         (node.role() == raft::Role::Leader).then(|| node.term().0)
     }
 
-    fn waits(site: Site<'_, Process>, _: &Built, wish: &Wish) -> Option<String> {
-        fact::waits(site, wish)
+    fn pending_reason(
+        cluster: ClusterView<'_, Process>,
+        _: &RaftCluster,
+        goal: &CommandGoal,
+    ) -> Option<String> {
+        fact::pending_reason(cluster, goal)
     }
 
-    fn story_of(past: Past<'_>, seq: u32) -> Vec<Step> {
-        stale::read(past, seq)
+    fn explain_event(history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
+        stale_read::explain(history, seq)
     }
 
-    fn forge(message: &Message, forgery: &Forgery) -> Option<Message> {
-        forgery::forge(message, forgery)
+    fn mutate_message(message: &Message, mutation: &MessageMutation) -> Option<Message> {
+        mutation::mutate(message, mutation)
     }
 }
 
-fn config(
+fn replica_config(
     spec: &Spec,
-    built: &Built,
+    state: &RaftCluster,
     members: Membership,
-    joins: Option<bool>,
+    join_as_voter: Option<bool>,
     builder: &Builder<'_, Process>,
 ) -> Rc<ReplicaConfig> {
     let bugs: Vec<_> = builder.bugs().collect();
-    let (founders, preloaded) = (built.founders.clone(), built.preloaded.clone());
-    Rc::new(spec.build(Founding { founders, members, preloaded, joins }, &bugs))
+    let (initial_voters, preloaded) = (state.initial_voters.clone(), state.preloaded.clone());
+    Rc::new(spec.replica_config(
+        ReplicaBootstrap { initial_voters, members, preloaded, join_as_voter },
+        &bugs,
+    ))
 }
 
 /// Starts a new node that requests membership, or restarts the existing node of that name.
-fn join(spec: &Spec, built: &Built, newcomer: &Newcomer, builder: &mut Builder<'_, Process>) {
-    if let Some(node) = builder.find(&newcomer.short) {
-        if builder.world().power(node) == Power::Down {
+fn join(
+    spec: &Spec,
+    state: &RaftCluster,
+    joining: &JoiningNode,
+    builder: &mut Builder<'_, Process>,
+) {
+    if let Some(node) = builder.find(&joining.short_name) {
+        if builder.world().power(node) == PowerState::Down {
             builder.start(node);
         }
         return;
     }
-    let node = builder.enroll(&newcomer.short, Role::Replica);
-    let config = config(spec, built, Membership::default(), Some(newcomer.votes), builder);
+    let node = builder.register_node(&joining.short_name, Role::Replica);
+    let config =
+        replica_config(spec, state, Membership::default(), Some(joining.is_voter), builder);
     builder.install(node, Config::Replica(config));
     builder.start(node);
 }

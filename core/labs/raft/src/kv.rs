@@ -12,9 +12,9 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
-use shardlab_base::hash::Fold;
+use shardlab_base::hash::StableHasher;
 use shardlab_raft::{App, Index, Payload};
-use shardlab_runtime::client::{Op, Rows, Verb, scan};
+use shardlab_runtime::client::{Op, OpKind, ScanRows, scan};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
 /// Identifies one incarnation of a client.
@@ -26,17 +26,17 @@ pub struct Command {
     pub session: ClientId,
     /// Sequence number within the session.
     pub seq: u32,
-    pub acts: Rc<[Op]>,
+    pub ops: Rc<[Op]>,
     bytes: u64,
     digest: u64,
 }
 
 impl Command {
     #[must_use]
-    pub fn new(session: ClientId, seq: u32, acts: Rc<[Op]>) -> Self {
-        let bytes = 12 + acts.iter().map(Op::bytes).sum::<u64>();
-        let digest = Fold::of(&(session, seq, &acts));
-        Self { session, seq, acts, bytes, digest }
+    pub fn new(session: ClientId, seq: u32, ops: Rc<[Op]>) -> Self {
+        let bytes = 12 + ops.iter().map(Op::bytes).sum::<u64>();
+        let digest = StableHasher::of(&(session, seq, &ops));
+        Self { session, seq, ops, bytes, digest }
     }
 }
 
@@ -47,33 +47,33 @@ impl Hash for Command {
 }
 
 /// One outcome per operation of a command.
-pub type Answer = Rc<[Outcome]>;
+pub type CommandResult = Rc<[Outcome]>;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Store {
+pub struct KvStore {
     items: CowMap<Item>,
     /// The latest sequence number and result of each client.
-    sessions: BTreeMap<ClientId, (u32, Answer)>,
+    sessions: BTreeMap<ClientId, (u32, CommandResult)>,
     bytes: u64,
-    digest: u64,
+    history_digest: u64,
     /// Wrapping sum of the hashes of all items and sessions, maintained incrementally.
-    sum: u64,
+    checksum: u64,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Applied {
-    Now(Answer),
+pub enum ApplyResult {
+    Executed(CommandResult),
     /// A retry of the session's latest command, with the cached result.
-    Before(Answer),
+    Duplicate(CommandResult),
     /// The session has already applied a later command, so no reply is needed.
     Stale,
 }
 
-impl Store {
+impl KvStore {
     /// Returns the item unless it is absent or deleted.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&Item> {
-        self.items.get(key).filter(|item| item.value != Value::Gone)
+        self.items.get(key).filter(|item| item.value != Value::Tombstone)
     }
 
     /// All items, including tombstones.
@@ -82,35 +82,35 @@ impl Store {
     }
 
     #[must_use]
-    pub fn sessions(&self) -> usize {
+    pub fn session_count(&self) -> usize {
         self.sessions.len()
     }
 
     #[must_use]
     pub fn without_sessions(&self) -> Self {
-        let sum = self
-            .told()
-            .fold(self.sum, |sum, (session, seq, _)| sum.wrapping_sub(Fold::of(&(session, seq))));
-        Self { sessions: BTreeMap::new(), sum, ..self.clone() }
+        let checksum = self.session_results().fold(self.checksum, |checksum, (session, seq, _)| {
+            checksum.wrapping_sub(StableHasher::of(&(session, seq)))
+        });
+        Self { sessions: BTreeMap::new(), checksum, ..self.clone() }
     }
 
     /// Digest of the items and session sequence numbers, independent of the history that produced
     /// them.
     #[must_use]
     pub fn state_digest(&self) -> u64 {
-        self.sum
+        self.checksum
     }
 
-    fn keep(&mut self, session: ClientId, seq: u32, answer: Answer) {
-        if let Some((old, _)) = self.sessions.insert(session, (seq, answer)) {
-            self.sum = self.sum.wrapping_sub(Fold::of(&(session, old)));
+    fn record_result(&mut self, session: ClientId, seq: u32, result: CommandResult) {
+        if let Some((old, _)) = self.sessions.insert(session, (seq, result)) {
+            self.checksum = self.checksum.wrapping_sub(StableHasher::of(&(session, old)));
         }
-        self.sum = self.sum.wrapping_add(Fold::of(&(session, seq)));
+        self.checksum = self.checksum.wrapping_add(StableHasher::of(&(session, seq)));
     }
 
     /// The latest sequence number and result of each session.
-    pub fn told(&self) -> impl Iterator<Item = (ClientId, u32, &Answer)> {
-        self.sessions.iter().map(|(session, (seq, answer))| (*session, *seq, answer))
+    pub fn session_results(&self) -> impl Iterator<Item = (ClientId, u32, &CommandResult)> {
+        self.sessions.iter().map(|(session, (seq, result))| (*session, *seq, result))
     }
 
     /// Inserts an item of the initial data set.
@@ -119,60 +119,60 @@ impl Store {
     }
 
     #[must_use]
-    pub fn look(&self, key: &Key) -> Outcome {
+    pub fn lookup(&self, key: &Key) -> Outcome {
         self.get(key).map_or(Outcome::Absent, |item| Outcome::Found(Rc::new(item.clone())))
     }
 
     pub fn scan(&mut self, from: &Key, count: u16) -> Outcome {
-        let items = scan::read(&mut self.items, (from, count), None, &|_| true);
-        Outcome::Rows(Rows::new(from, items, None, Vec::new()))
+        let items = scan::scan_local(&mut self.items, (from, count), None, &|_| true);
+        Outcome::Rows(ScanRows::new(from, items, None, Vec::new()))
     }
 
     /// Applies the command at log position `index`. Without `deduplicate`, retries execute again.
-    pub fn apply(&mut self, index: Index, command: &Command, once: bool) -> Applied {
-        if once && let Some((seq, answer)) = self.sessions.get(&command.session) {
+    pub fn apply(&mut self, index: Index, command: &Command, deduplicate: bool) -> ApplyResult {
+        if deduplicate && let Some((seq, result)) = self.sessions.get(&command.session) {
             if *seq == command.seq {
-                return Applied::Before(answer.clone());
+                return ApplyResult::Duplicate(result.clone());
             }
             if *seq > command.seq {
-                return Applied::Stale;
+                return ApplyResult::Stale;
             }
         }
-        let now = |act: &Op| self.get(&act.key).map(|item| &item.value);
-        let held: Vec<Outcome> =
-            command.acts.iter().filter_map(|act| act.hindered(now(act))).collect();
-        let answer: Answer = match held.is_empty() {
-            true => command.acts.iter().map(|act| self.act(index, act)).collect(),
+        let current = |op: &Op| self.get(&op.key).map(|item| &item.value);
+        let rejections: Vec<Outcome> =
+            command.ops.iter().filter_map(|op| op.precondition_failure(current(op))).collect();
+        let result: CommandResult = match rejections.is_empty() {
+            true => command.ops.iter().map(|op| self.apply_op(index, op)).collect(),
             // Batches are atomic: one failed precondition rejects every operation.
-            false if command.acts.len() > 1 => {
-                command.acts.iter().map(|_| Outcome::Refused).collect()
+            false if command.ops.len() > 1 => {
+                command.ops.iter().map(|_| Outcome::Refused).collect()
             }
-            false => held.into(),
+            false => rejections.into(),
         };
-        self.digest = Fold::of(&(self.digest, index, command));
-        if once {
-            self.keep(command.session, command.seq, answer.clone());
+        self.history_digest = StableHasher::of(&(self.history_digest, index, command));
+        if deduplicate {
+            self.record_result(command.session, command.seq, result.clone());
         }
-        Applied::Now(answer)
+        ApplyResult::Executed(result)
     }
 
-    fn act(&mut self, index: Index, act: &Op) -> Outcome {
-        if let Verb::Scan(count) = act.verb {
-            return self.scan(&act.key, count);
+    fn apply_op(&mut self, index: Index, apply_op: &Op) -> Outcome {
+        if let OpKind::Scan(count) = apply_op.verb {
+            return self.scan(&apply_op.key, count);
         }
-        let now = self.get(&act.key).map(|item| &item.value);
-        let Some(value) = act.written(now) else { return self.look(&act.key) };
-        let item = Item { key: act.key.clone(), version: Version(index.0), value };
+        let current = self.get(&apply_op.key).map(|item| &item.value);
+        let Some(value) = apply_op.new_value(current) else { return self.lookup(&apply_op.key) };
+        let item = Item { key: apply_op.key.clone(), version: Version(index.0), value };
         self.put(item.clone());
         Outcome::Written(Rc::new(item))
     }
 
     fn put(&mut self, item: Item) {
         self.bytes += item.bytes();
-        self.sum = self.sum.wrapping_add(Fold::of(&item));
+        self.checksum = self.checksum.wrapping_add(StableHasher::of(&item));
         if let Some(old) = self.items.put(item) {
             self.bytes -= old.bytes();
-            self.sum = self.sum.wrapping_sub(Fold::of(&old));
+            self.checksum = self.checksum.wrapping_sub(StableHasher::of(&old));
         }
     }
 }
@@ -183,50 +183,55 @@ pub struct Kv;
 
 impl Payload for Kv {
     type Command = Rc<Command>;
-    type State = Rc<Store>;
+    type State = Rc<KvStore>;
 
     fn command_bytes(command: &Rc<Command>) -> u64 {
         command.bytes
     }
 
-    fn state_bytes(state: &Rc<Store>) -> u64 {
+    fn state_bytes(state: &Rc<KvStore>) -> u64 {
         state.bytes + 20 * state.sessions.len() as u64
     }
 
-    fn state_digest(state: &Rc<Store>) -> u64 {
-        Fold::of(&(state.digest, state.sum, state.bytes))
+    fn state_digest(state: &Rc<KvStore>) -> u64 {
+        StableHasher::of(&(state.history_digest, state.checksum, state.bytes))
     }
 }
 
 /// State machine options. Every non-default value is a planted bug.
 #[derive(Clone, Debug)]
-pub struct Rules {
+pub struct KvOptions {
     /// Apply each command once, however often it appears in the log.
-    pub once: bool,
+    pub deduplicate: bool,
     /// Include the session table in snapshots.
-    pub keeps_sessions: bool,
+    pub snapshot_sessions: bool,
 }
 
-impl Default for Rules {
+impl Default for KvOptions {
     fn default() -> Self {
-        Self { once: true, keeps_sessions: true }
+        Self { deduplicate: true, snapshot_sessions: true }
     }
 }
 
 impl App for Kv {
-    type Output = Applied;
-    type Rules = Rules;
+    type Output = ApplyResult;
+    type Options = KvOptions;
 
-    fn fresh() -> Rc<Store> {
+    fn initial_state() -> Rc<KvStore> {
         Rc::default()
     }
 
-    fn apply(state: &mut Rc<Store>, at: Index, command: &Rc<Command>, rules: &Rules) -> Applied {
-        Rc::make_mut(state).apply(at, command, rules.once)
+    fn apply(
+        state: &mut Rc<KvStore>,
+        index: Index,
+        command: &Rc<Command>,
+        options: &KvOptions,
+    ) -> ApplyResult {
+        Rc::make_mut(state).apply(index, command, options.deduplicate)
     }
 
-    fn kept(state: &Rc<Store>, rules: &Rules) -> Rc<Store> {
-        match rules.keeps_sessions {
+    fn snapshot_state(state: &Rc<KvStore>, options: &KvOptions) -> Rc<KvStore> {
+        match options.snapshot_sessions {
             true => state.clone(),
             false => Rc::new(state.without_sessions()),
         }
@@ -241,60 +246,70 @@ mod tests {
         Some(Value::Text(value.into()))
     }
 
-    fn act(verb: Verb, key: &str, value: Option<Value>, expected: Option<Value>) -> Op {
+    fn make_op(verb: OpKind, key: &str, value: Option<Value>, expected: Option<Value>) -> Op {
         Op { verb, key: Key::new(key), value, expected }
     }
 
-    fn one(store: &mut Store, seq: u32, act: Op) -> Applied {
-        store.apply(Index(u64::from(seq)), &Command::new(1, seq, Rc::new([act])), true)
+    fn apply_one(store: &mut KvStore, seq: u32, op: Op) -> ApplyResult {
+        store.apply(Index(u64::from(seq)), &Command::new(1, seq, Rc::new([op])), true)
     }
 
     #[test]
-    fn a_retry_gets_the_first_answer() {
-        let mut store = Store::default();
-        let append = |seq| (seq, act(Verb::Append, "x", text("a"), None));
+    fn retry_returns_cached_result() {
+        let mut store = KvStore::default();
+        let append = |seq| (seq, make_op(OpKind::Append, "x", text("a"), None));
         let (seq, first) = append(1);
-        let Applied::Now(answer) = one(&mut store, seq, first.clone()) else { panic!() };
-        assert_eq!(one(&mut store, seq, first.clone()), Applied::Before(answer));
-        assert!(matches!(one(&mut store, 2, append(2).1), Applied::Now(_)));
-        assert_eq!(one(&mut store, 1, first), Applied::Stale);
-        let held = store.get(&Key::new("x")).map(|item| item.value.shown());
-        assert_eq!(held.as_deref(), Some("aa"));
+        let ApplyResult::Executed(result) = apply_one(&mut store, seq, first.clone()) else {
+            panic!()
+        };
+        assert_eq!(apply_one(&mut store, seq, first.clone()), ApplyResult::Duplicate(result));
+        assert!(matches!(apply_one(&mut store, 2, append(2).1), ApplyResult::Executed(_)));
+        assert_eq!(apply_one(&mut store, 1, first), ApplyResult::Stale);
+        let stored = store.get(&Key::new("x")).map(|item| item.value.format());
+        assert_eq!(stored.as_deref(), Some("aa"));
     }
 
     #[test]
-    fn cas_compares_with_nothing_too() {
-        let mut store = Store::default();
-        let swap = |from: Option<Value>, to| act(Verb::Cas, "x", text(to), from);
-        let differs = one(&mut store, 1, swap(text("a"), "b"));
-        assert_eq!(differs, Applied::Now(Rc::new([Outcome::Differs(Value::Gone)])));
-        let Applied::Now(written) = one(&mut store, 2, swap(Some(Value::Gone), "a")) else {
+    fn cas_can_expect_absent_key() {
+        let mut store = KvStore::default();
+        let swap = |from: Option<Value>, to| make_op(OpKind::Cas, "x", text(to), from);
+        let mismatch = apply_one(&mut store, 1, swap(text("a"), "b"));
+        assert_eq!(
+            mismatch,
+            ApplyResult::Executed(Rc::new([Outcome::CasMismatch(Value::Tombstone)]))
+        );
+        let ApplyResult::Executed(written) =
+            apply_one(&mut store, 2, swap(Some(Value::Tombstone), "a"))
+        else {
             panic!()
         };
         assert!(matches!(written[0], Outcome::Written(_)));
-        let Applied::Now(written) = one(&mut store, 3, swap(text("a"), "b")) else { panic!() };
+        let ApplyResult::Executed(written) = apply_one(&mut store, 3, swap(text("a"), "b")) else {
+            panic!()
+        };
         assert!(matches!(written[0], Outcome::Written(_)));
     }
 
     #[test]
-    fn a_batch_happens_whole_or_not_at_all() {
-        let mut store = Store::default();
-        let acts: Rc<[Op]> = Rc::new([
-            act(Verb::Put, "x", text("1"), None),
-            act(Verb::Cas, "y", text("2"), text("0")),
+    fn batch_is_atomic() {
+        let mut store = KvStore::default();
+        let ops: Rc<[Op]> = Rc::new([
+            make_op(OpKind::Put, "x", text("1"), None),
+            make_op(OpKind::Cas, "y", text("2"), text("0")),
         ]);
-        let Applied::Now(answer) = store.apply(Index(1), &Command::new(1, 1, acts), true) else {
+        let ApplyResult::Executed(result) = store.apply(Index(1), &Command::new(1, 1, ops), true)
+        else {
             panic!()
         };
-        assert!(answer.iter().all(|outcome| *outcome == Outcome::Refused));
+        assert!(result.iter().all(|outcome| *outcome == Outcome::Refused));
         assert_eq!(store.get(&Key::new("x")), None);
     }
 
     #[test]
-    fn what_is_deleted_is_absent() {
-        let mut store = Store::default();
-        one(&mut store, 1, act(Verb::Put, "x", text("1"), None));
-        one(&mut store, 2, act(Verb::Delete, "x", None, None));
-        assert_eq!(store.look(&Key::new("x")), Outcome::Absent);
+    fn deleted_key_is_absent() {
+        let mut store = KvStore::default();
+        apply_one(&mut store, 1, make_op(OpKind::Put, "x", text("1"), None));
+        apply_one(&mut store, 2, make_op(OpKind::Delete, "x", None, None));
+        assert_eq!(store.lookup(&Key::new("x")), Outcome::Absent);
     }
 }

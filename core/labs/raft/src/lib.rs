@@ -6,29 +6,29 @@
 
 extern crate alloc;
 
+pub mod admin;
 pub mod bugs;
 pub mod build;
-mod caused;
+pub mod display;
+pub mod entry_history;
 pub mod fact;
-pub mod forgery;
+pub mod invariants;
+pub mod keywords;
 pub mod kv;
-pub mod law;
 pub mod machine;
-pub mod measure;
 pub mod message;
-pub mod order;
-pub mod reach;
+pub mod metrics;
+pub mod mutation;
+mod read_cost;
 pub mod read_mode;
 pub mod replica;
+pub mod router;
 pub mod spec;
-pub mod stale;
-pub mod story;
-pub mod tell;
+pub mod stale_read;
 pub mod view_model;
-pub mod words;
 
 pub use machine::{Config, Process};
-pub use message::{ClientRequest, Message, Note, Request, Timer};
+pub use message::{ClientRequest, Message, ReplicaEvent, Request, Timer};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -38,24 +38,24 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = ReplicaEvent;
+    type Metrics = metrics::RaftMetrics;
+    type Monitor = invariants::RaftMonitor;
+    type Invariant = invariants::RaftKvInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
-        message: tell::message,
+        state: fact::state_fields,
+        disk: fact::describe_disk,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::class,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::timeline_marker,
     };
 }

@@ -1,22 +1,22 @@
 //! The lab's `Machine`, which dispatches to a replica or a client.
 
 use super::kv::Kv;
-use super::message::{Message, Note, Reply, Request, Timer};
-use super::reach::{ByLeader, ClientConfig};
+use super::message::{Message, ReplicaEvent, Reply, Request, Timer};
 use super::replica::{Replica, ReplicaConfig};
+use super::router::{ClientConfig, LeaderRouter};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use shardlab_base::Rng;
-use shardlab_base::machine::{Input, Machine, Turn};
+use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_raft as raft;
-use shardlab_runtime::client::{Client, Noted};
+use shardlab_runtime::client::{Client, NodeEvent};
 
-pub(super) type ProcessTurn<'a> = Turn<'a, Process>;
+pub(super) type ProcessContext<'a> = Context<'a, Process>;
 
 #[derive(Clone, Debug)]
 pub enum Process {
     Replica(Box<Replica>),
-    Client(Box<Client<ByLeader>>),
+    Client(Box<Client<LeaderRouter>>),
 }
 
 #[derive(Clone, Debug)]
@@ -33,30 +33,28 @@ impl Machine for Process {
     type Timer = Timer;
     type Request = Request;
     type Reply = Reply;
-    type Note = Noted<Note>;
+    type TraceEvent = NodeEvent<ReplicaEvent>;
 
-    fn boot(config: &Config, durable: &raft::Durable<Kv>, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Config, durable: &raft::Durable<Kv>, ctx: &mut Context<'_, Self>) -> Self {
         match config {
-            Config::Replica(config) => {
-                Self::Replica(Box::new(Replica::boot(config, durable, turn)))
-            }
-            Config::Client(config) => Self::Client(Box::new(Client::boot(config, turn))),
+            Config::Replica(config) => Self::Replica(Box::new(Replica::boot(config, durable, ctx))),
+            Config::Client(config) => Self::Client(Box::new(Client::boot(config, ctx))),
         }
     }
 
-    fn settle(durable: &mut raft::Durable<Kv>, write: raft::Write<Kv>) {
-        write.settle(durable);
+    fn apply_write(durable: &mut raft::Durable<Kv>, write: raft::Write<Kv>) {
+        write.apply(durable);
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match self {
-            Self::Replica(replica) => replica.step(input, turn),
-            Self::Client(client) => client.step(input, turn),
+            Self::Replica(replica) => replica.step(input, ctx),
+            Self::Client(client) => client.step(input, ctx),
         }
     }
 
-    fn tear(write: raft::Write<Kv>, rng: &mut Rng) -> Option<raft::Write<Kv>> {
-        write.torn(rng)
+    fn tear_write(write: raft::Write<Kv>, rng: &mut Rng) -> Option<raft::Write<Kv>> {
+        write.tear(rng)
     }
 
     fn wiped_disk(_: &Self::Config) -> raft::Durable<Kv> {
@@ -64,7 +62,7 @@ impl Machine for Process {
     }
 
     fn corrupt(durable: &mut raft::Durable<Kv>, rng: &mut Rng) -> bool {
-        durable.damage(rng)
+        durable.corrupt(rng)
     }
 
     fn disk_bytes(durable: &raft::Durable<Kv>) -> u64 {
@@ -76,7 +74,7 @@ impl Machine for Process {
     }
 
     fn message_entries(message: &Message) -> u64 {
-        message.entries()
+        message.entry_count()
     }
 
     fn write_bytes(write: &raft::Write<Kv>) -> u64 {

@@ -1,17 +1,17 @@
 //! Messages, timers, external requests and trace events of the Raft lab.
 
-use super::kv::{Answer, ClientId, Kv};
+use super::kv::{ClientId, CommandResult, Kv};
 use super::read_mode::ReadMode;
-use super::replica::Order;
+use super::replica::LeaderCommand;
 use alloc::rc::Rc;
 use core::hash::Hash;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
-use shardlab_base::{Form, NodeId};
-use shardlab_raft::{self as raft, Index, Refusal};
+use shardlab_base::{MessageClass, NodeId};
+use shardlab_raft::{self as raft, Index, RaftError};
 use shardlab_runtime::client::Op;
 use shardlab_runtime::client::workload::Workload;
-pub use shardlab_runtime::client::{Outcome, Reply, Verb};
+pub use shardlab_runtime::client::{OpKind, Outcome, Reply};
 use shardlab_storage::{Item, Key, Value};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -21,7 +21,7 @@ pub enum Message {
     ClientReply {
         /// The client's operation number.
         op: u32,
-        answer: Answer,
+        outcomes: CommandResult,
         /// The replica's applied index when it replied.
         index: Index,
     },
@@ -32,21 +32,21 @@ pub enum Message {
         leader: Option<NodeId>,
     },
     /// Asks the leader to add the sender to the group.
-    Admit {
+    JoinRequest {
         /// Join as a voter rather than a learner.
         voter: bool,
     },
     /// Asks the leader to remove the sender from the group.
-    Release,
+    LeaveRequest,
 }
 
 tagged!(Message {
     16 Raft(a),
     17 ClientRequest(a),
-    18 ClientReply { op, answer, index },
+    18 ClientReply { op, outcomes, index },
     19 NotLeader { op, leader },
-    20 Admit { voter },
-    21 Release,
+    20 JoinRequest { voter },
+    21 LeaveRequest,
 });
 
 #[derive(Clone, Debug, Hash, Serialize, Deserialize)]
@@ -55,38 +55,38 @@ pub struct ClientRequest {
     pub op: u32,
     pub session: ClientId,
     /// Executed atomically.
-    pub acts: Rc<[Op]>,
+    pub ops: Rc<[Op]>,
     /// `None` if any operation writes.
-    pub reading: Option<ReadMode>,
+    pub read_mode: Option<ReadMode>,
     /// The replica must apply this index before serving the read.
-    pub floor: Index,
+    pub min_index: Index,
 }
 
-const HEADER: u64 = 40;
+const HEADER_BYTES: u64 = 40;
 
 impl Message {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        HEADER
+        HEADER_BYTES
             + match self {
                 Self::Raft(message) => message.bytes(),
-                Self::ClientRequest(call) => 16 + call.acts.iter().map(Op::bytes).sum::<u64>(),
-                Self::ClientReply { answer, .. } => answer.iter().map(Outcome::bytes).sum(),
-                Self::NotLeader { .. } | Self::Admit { .. } | Self::Release => 8,
+                Self::ClientRequest(request) => 16 + request.ops.iter().map(Op::bytes).sum::<u64>(),
+                Self::ClientReply { outcomes, .. } => outcomes.iter().map(Outcome::bytes).sum(),
+                Self::NotLeader { .. } | Self::JoinRequest { .. } | Self::LeaveRequest => 8,
             }
     }
 
     /// Number of log entries or keys that the receiver must process.
     #[must_use]
-    pub fn entries(&self) -> u64 {
+    pub fn entry_count(&self) -> u64 {
         match self {
             Self::Raft(message) => message.entries(),
-            Self::ClientRequest(call) => call.acts.iter().map(|act| act.verb.keys()).sum(),
+            Self::ClientRequest(request) => request.ops.iter().map(|op| op.verb.key_count()).sum(),
             Self::ClientReply { .. }
             | Self::NotLeader { .. }
-            | Self::Admit { .. }
-            | Self::Release => 0,
+            | Self::JoinRequest { .. }
+            | Self::LeaveRequest => 0,
         }
     }
 
@@ -94,23 +94,23 @@ impl Message {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Raft(message) => message.kind(),
-            Self::ClientRequest(call) if call.reading.is_some() => "read",
+            Self::ClientRequest(request) if request.read_mode.is_some() => "read",
             Self::ClientRequest(_) => "write",
             Self::ClientReply { .. } => "answer",
             Self::NotLeader { .. } => "elsewhere",
-            Self::Admit { .. } => "admit",
-            Self::Release => "release",
+            Self::JoinRequest { .. } => "admit",
+            Self::LeaveRequest => "release",
         }
     }
 
     /// Determines how the UI draws the message.
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn class(&self) -> MessageClass {
         match self {
             Self::Raft(message) => message.form(),
-            Self::ClientRequest(_) => Form::Ask,
-            Self::ClientReply { .. } | Self::NotLeader { .. } => Form::Tell,
-            Self::Admit { .. } | Self::Release => Form::Rule,
+            Self::ClientRequest(_) => MessageClass::Request,
+            Self::ClientReply { .. } | Self::NotLeader { .. } => MessageClass::Response,
+            Self::JoinRequest { .. } | Self::LeaveRequest => MessageClass::Control,
         }
     }
 }
@@ -118,20 +118,20 @@ impl Message {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// A replica repeats its join or leave request.
-    Hello,
+    MembershipRetry,
     /// A client resends an unanswered request.
-    Again,
+    Resend,
     /// The next operation of a client's workload is due.
-    Next,
+    NextOperation,
     /// The client's request with this number timed out.
     Timeout(u32),
     Raft(raft::Timer),
 }
 
 tagged!(Timer {
-    1 Hello,
-    2 Again,
-    3 Next,
+    1 MembershipRetry,
+    2 Resend,
+    3 NextOperation,
     4 Timeout(a),
     5 Raft(a),
 });
@@ -142,13 +142,13 @@ pub enum Request {
     Get(Key),
     Put(Key, Value),
     /// Replaces a client's workload; `None` stops it.
-    Work(Option<Rc<Workload>>),
+    SetWorkload(Option<Rc<Workload>>),
     /// Tells a replica to leave the group.
     Leave,
     /// Tells a client to run an atomic batch, optionally overriding its read mode.
-    Call(Rc<[Op]>, Option<ReadMode>),
+    Batch(Rc<[Op]>, Option<ReadMode>),
     /// Sent to every replica; only the leader executes it.
-    Order(Order),
+    Admin(LeaderCommand),
     /// Tells a replica to start an election.
     Campaign,
     /// Tells a replica to compact its log into a snapshot.
@@ -158,21 +158,21 @@ pub enum Request {
 tagged!(Request {
     0 Get(a),
     1 Put(a, b),
-    2 Work(a),
+    2 SetWorkload(a),
     3 Leave,
-    7 Call(a, b),
-    8 Order(a),
+    7 Batch(a, b),
+    8 Admin(a),
     9 Campaign,
     10 Compact,
 });
 
 #[derive(Clone, Debug)]
-pub enum Note {
-    Raft(raft::Note<Kv>),
+pub enum ReplicaEvent {
+    Raft(raft::RaftEvent<Kv>),
     Applied {
         index: Index,
         /// The command was a retry, so the store is unchanged.
-        again: bool,
+        is_duplicate: bool,
         /// The items written by the command.
         items: Rc<[Rc<Item>]>,
         /// State digest after applying the entry.
@@ -189,13 +189,13 @@ pub enum Note {
     TooStale {
         op: u32,
     },
-    Refused(Refusal),
+    CommandRejected(RaftError),
 }
 
-tagged!(Note {
+tagged!(ReplicaEvent {
     20 Raft(a),
-    21 Applied { index, again, items, digest },
+    21 Applied { index, is_duplicate, items, digest },
     22 Restored { index, items, digest },
     23 TooStale { op },
-    24 Refused(a),
+    24 CommandRejected(a),
 });

@@ -1,7 +1,7 @@
 //! Read consistency modes. See Ongaro's dissertation (2014), section 6.4.
 
 use serde::{Deserialize, Serialize};
-use shardlab_base::Span;
+use shardlab_base::Duration;
 use shardlab_base::hash::tagged;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,7 +16,7 @@ pub enum ReadMode {
     /// Any replica serves the read after obtaining a read index from the leader.
     Follower,
     /// Bounded staleness: any replica that the leader confirmed as up to date within this duration.
-    Within(Span),
+    Within(Duration),
     /// Read-your-writes: any replica that has applied the client's last write.
     Session,
     /// Monotonic reads: any replica that has applied everything the client has seen.
@@ -38,7 +38,7 @@ tagged!(ReadMode {
 
 impl ReadMode {
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn keyword(self) -> &'static str {
         match self {
             Self::Log => "log",
             Self::Index => "index",
@@ -53,8 +53,8 @@ impl ReadMode {
 
     /// Returns `None` for `within`, which takes a duration argument.
     #[must_use]
-    pub fn named(word: &str) -> Option<Self> {
-        let ways = [
+    pub fn from_keyword(keyword: &str) -> Option<Self> {
+        let modes = [
             Self::Log,
             Self::Index,
             Self::Lease,
@@ -63,7 +63,7 @@ impl ReadMode {
             Self::Monotonic,
             Self::Local,
         ];
-        ways.into_iter().find(|way| way.word() == word)
+        modes.into_iter().find(|mode| mode.keyword() == keyword)
     }
 
     #[must_use]

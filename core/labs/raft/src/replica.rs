@@ -8,66 +8,66 @@
 //! - `session` and `monotonic` give per-client guarantees only.
 //! - `local` can be arbitrarily stale.
 
-mod members;
+mod membership;
 
-use super::kv::{Answer, Applied, ClientId, Command, Kv, Rules, Store};
-use super::machine::{Process, ProcessTurn};
-use super::message::{ClientRequest, Message, Note, Outcome, Reply, Request, Timer};
+use super::kv::{ApplyResult, ClientId, Command, CommandResult, Kv, KvOptions, KvStore};
+use super::machine::{Process, ProcessContext};
+use super::message::{ClientRequest, Message, Outcome, ReplicaEvent, Reply, Request, Timer};
 pub use super::read_mode::ReadMode;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::Embeds;
 use shardlab_base::machine::Input;
-use shardlab_base::{NodeId, Span, Time};
-use shardlab_raft::{self as raft, EntryId, Index, Refusal, Role};
-use shardlab_runtime::client::Noted;
-use shardlab_runtime::client::{Op, Verb};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::{self as raft, EntryId, Index, RaftError, Role};
+use shardlab_runtime::client::NodeEvent;
+use shardlab_runtime::client::{Op, OpKind};
 use shardlab_storage::Item;
 
 #[derive(Clone, Debug)]
 pub struct ReplicaConfig {
     pub raft: Rc<raft::Config>,
     /// Contacts for join and leave requests while the leader is unknown.
-    pub founders: Rc<[NodeId]>,
+    pub initial_voters: Rc<[NodeId]>,
     /// `None` for an initial member; otherwise whether to join as a voter or as a learner.
-    pub joins: Option<bool>,
+    pub join_as_voter: Option<bool>,
     /// Log size that triggers compaction.
-    pub log_bytes: u64,
+    pub max_log_bytes: u64,
     pub preloaded: Rc<[Item]>,
-    pub rules: Rules,
+    pub options: KvOptions,
     /// Enables the planted bug `LocalRead`.
-    pub reads_at_once: bool,
+    pub skip_read_confirmation: bool,
 }
 
 /// A client command that is in the log but not yet applied.
 #[derive(Clone, Copy, Debug)]
-struct Open {
-    mark: EntryId,
+struct PendingProposal {
+    entry_id: EntryId,
     client: NodeId,
     op: u32,
 }
 
 #[derive(Clone, Debug)]
-struct Read {
-    number: u64,
+struct PendingRead {
+    read_id: u64,
     client: NodeId,
-    call: Rc<ClientRequest>,
+    request: Rc<ClientRequest>,
     /// The index to apply before replying. `None` until the read index is confirmed.
-    floor: Option<Index>,
-    since: Time,
+    min_index: Option<Index>,
+    received_at: Time,
 }
 
 /// An admin command that the leader executes as soon as it can.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Order {
+pub enum LeaderCommand {
     /// The new voters and learners.
     Members(Rc<[NodeId]>, Rc<[NodeId]>),
     /// Transfers leadership to this node.
     Transfer(NodeId),
 }
 
-tagged!(Order {
+tagged!(LeaderCommand {
     0 Members(a, b),
     1 Transfer(a),
 });
@@ -76,22 +76,22 @@ tagged!(Order {
 pub struct Replica {
     config: Rc<ReplicaConfig>,
     log: raft::Replica<Kv>,
-    open: Vec<Open>,
-    reads: Vec<Read>,
-    count: u64,
+    proposals: Vec<PendingProposal>,
+    reads: Vec<PendingRead>,
+    last_read_id: u64,
     /// The command and its arrival time. `Time::NEVER` marks one derived from a leave request.
-    order: Option<(Order, Time)>,
+    pending_command: Option<(LeaderCommand, Time)>,
     /// Nodes waiting to join, and whether as voters.
-    guests: Vec<(NodeId, bool)>,
-    leaves: bool,
+    join_requests: Vec<(NodeId, bool)>,
+    is_leaving: bool,
     /// Suppresses repeated rejection events while a leaving node retries.
-    refused: Option<Refusal>,
+    last_rejection: Option<RaftError>,
 }
 
 /// Limit on pending proposals plus reads. Further requests are redirected.
-const WAITING_MAX: usize = 10_000;
+const MAX_PENDING_REQUESTS: usize = 10_000;
 /// A read still pending after this long is redirected.
-const READ_TIMEOUT: Span = Span::millis(200);
+const READ_TIMEOUT: Duration = Duration::millis(200);
 
 impl From<raft::Message<Kv>> for Message {
     fn from(message: raft::Message<Kv>) -> Self {
@@ -106,13 +106,13 @@ impl From<raft::Timer> for Timer {
 }
 
 impl Embeds<raft::Node<Kv>> for crate::Process {
-    fn lift_note(note: raft::Note<Kv>) -> Noted<Note> {
-        Noted::Own(Note::Raft(note))
+    fn lift_trace_event(event: raft::RaftEvent<Kv>) -> NodeEvent<ReplicaEvent> {
+        NodeEvent::Lab(ReplicaEvent::Raft(event))
     }
 
     /// The embedded Raft node receives no requests, so its replies carry nothing.
     fn lift_reply(_: raft::machine::Reply) -> Self::Reply {
-        Self::Reply::Noted
+        Self::Reply::Accepted
     }
 }
 
@@ -121,28 +121,28 @@ impl Replica {
     pub fn boot(
         config: &Rc<ReplicaConfig>,
         durable: &raft::Durable<Kv>,
-        turn: &mut ProcessTurn<'_>,
+        ctx: &mut ProcessContext<'_>,
     ) -> Self {
-        let node = turn.within(|inner| raft::Node::start(&config.raft, durable, inner));
-        let mut store = Store::default();
+        let node = ctx.within(|inner| raft::Node::start(&config.raft, durable, inner));
+        let mut store = KvStore::default();
         for item in config.preloaded.iter() {
             store.preload(item.clone());
         }
         let mut replica = Self {
             config: config.clone(),
-            log: raft::Replica::new(node, Rc::new(store), config.rules.clone()),
-            open: Vec::new(),
+            log: raft::Replica::new(node, Rc::new(store), config.options.clone()),
+            proposals: Vec::new(),
             reads: Vec::new(),
-            count: 0,
-            order: None,
-            guests: Vec::new(),
-            leaves: false,
-            refused: None,
+            last_read_id: 0,
+            pending_command: None,
+            join_requests: Vec::new(),
+            is_leaving: false,
+            last_rejection: None,
         };
-        if config.joins.is_some() {
-            turn.arm(Timer::Hello, Span::ZERO);
+        if config.join_as_voter.is_some() {
+            ctx.set_timer(Timer::MembershipRetry, Duration::ZERO);
         }
-        replica.settle(turn);
+        replica.process_ready(ctx);
         replica
     }
 
@@ -156,7 +156,7 @@ impl Replica {
     }
 
     #[must_use]
-    pub fn store(&self) -> &Store {
+    pub fn store(&self) -> &KvStore {
         self.log.state()
     }
 
@@ -165,242 +165,283 @@ impl Replica {
         self.log.applied()
     }
 
-    pub fn step(&mut self, input: Input<Process>, turn: &mut ProcessTurn<'_>) {
-        self.raft_mut().hold();
+    pub fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
+        self.raft_mut().begin_batch();
         match input {
-            Input::Message { from, message } => self.receive(from, message, turn),
+            Input::Message { from, message } => self.handle_message(from, message, ctx),
             Input::Timer(Timer::Raft(timer)) => {
-                turn.within(|inner| self.raft_mut().ring(timer, inner));
+                ctx.within(|inner| self.raft_mut().on_timer(timer, inner));
             }
-            Input::Timer(Timer::Hello) => self.knock(turn),
-            Input::Timer(Timer::Again) => {}
+            Input::Timer(Timer::MembershipRetry) => self.send_membership_request(ctx),
+            Input::Timer(Timer::Resend) => {}
             Input::Timer(_) => {}
-            Input::WriteFailed(_) => return turn.halt(),
+            Input::WriteFailed(_) => return ctx.halt(),
             Input::Request { id, request } => {
-                turn.reply(id, Reply::Noted);
-                self.request(request, turn);
+                ctx.reply(id, Reply::Accepted);
+                self.handle_request(request, ctx);
             }
         }
-        self.settle(turn);
+        self.process_ready(ctx);
     }
 
-    fn request(&mut self, request: Request, turn: &mut ProcessTurn<'_>) {
-        match request {
-            Request::Order(order) => {
-                self.order = Some((order, turn.now));
-                self.refused = None;
+    fn handle_request(&mut self, handle_request: Request, ctx: &mut ProcessContext<'_>) {
+        match handle_request {
+            Request::Admin(command) => {
+                self.pending_command = Some((command, ctx.now));
+                self.last_rejection = None;
             }
             Request::Leave => {
-                self.leaves = true;
-                self.knock(turn);
+                self.is_leaving = true;
+                self.send_membership_request(ctx);
             }
             Request::Campaign if !self.raft().is_promotable() => {
-                turn.note(Note::Refused(Refusal::NotVoter));
+                ctx.trace(ReplicaEvent::CommandRejected(RaftError::NotVoter));
             }
-            Request::Campaign => turn.within(|inner| self.raft_mut().campaign(inner)),
-            Request::Compact => turn.within(|inner| self.log.compact(inner)),
+            Request::Campaign => ctx.within(|inner| self.raft_mut().campaign(inner)),
+            Request::Compact => ctx.within(|inner| self.log.compact(inner)),
             _ => {}
         }
     }
 
-    fn receive(&mut self, from: NodeId, message: Message, turn: &mut ProcessTurn<'_>) {
+    fn handle_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
             Message::Raft(message) => {
-                turn.within(|inner| self.raft_mut().receive(from, &message, inner));
+                ctx.within(|inner| self.raft_mut().receive(from, &message, inner));
             }
-            Message::ClientRequest(call) => self.call(from, &call, turn),
+            Message::ClientRequest(request) => self.handle_client_request(from, &request, ctx),
             // Only the leader can change the membership.
-            Message::Admit { .. } | Message::Release if self.raft().role() != Role::Leader => {
-                let leader = self.raft().leader().filter(|leader| *leader != turn.id);
-                turn.send(from, Message::NotLeader { op: 0, leader });
+            Message::JoinRequest { .. } | Message::LeaveRequest
+                if self.raft().role() != Role::Leader =>
+            {
+                let leader = self.raft().leader().filter(|leader| *leader != ctx.id);
+                ctx.send(from, Message::NotLeader { op: 0, leader });
             }
-            Message::Admit { voter } => self.admit(from, Some(voter)),
-            Message::Release => self.admit(from, None),
+            Message::JoinRequest { voter } => self.handle_membership_request(from, Some(voter)),
+            Message::LeaveRequest => self.handle_membership_request(from, None),
             Message::NotLeader { leader: Some(leader), .. } => {
-                if let Some(wish) = self.wish(turn.id) {
-                    turn.send(leader, wish);
+                if let Some(request) = self.membership_request(ctx.id) {
+                    ctx.send(leader, request);
                 }
             }
             _ => {}
         }
     }
 
-    fn call(&mut self, client: NodeId, call: &Rc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
-        if self.open.len() + self.reads.len() >= WAITING_MAX {
-            self.turn_away(client, call.op, turn);
-        } else if call.reading == Some(ReadMode::Log) || call.reading.is_none() {
-            self.propose(client, call, turn);
+    fn handle_client_request(
+        &mut self,
+        client: NodeId,
+        handle_client_request: &Rc<ClientRequest>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if self.proposals.len() + self.reads.len() >= MAX_PENDING_REQUESTS {
+            self.redirect(client, handle_client_request.op, ctx);
+        } else if handle_client_request.read_mode == Some(ReadMode::Log)
+            || handle_client_request.read_mode.is_none()
+        {
+            self.propose(client, handle_client_request, ctx);
         } else {
-            self.read(client, call, turn);
+            self.start_read(client, handle_client_request, ctx);
         }
     }
 
     /// Replies with a leader hint. A removed or departing replica hears from no leader, so it
     /// suggests a voter instead. Otherwise a client that knows only former members could never find
     /// the group.
-    fn turn_away(&self, client: NodeId, op: u32, turn: &mut ProcessTurn<'_>) {
+    fn redirect(&self, client: NodeId, op: u32, ctx: &mut ProcessContext<'_>) {
         let members = self.raft().members();
         // The newest voter is the most likely to still be a member.
-        let others = || members.voters.iter().copied().filter(|node| *node != turn.id).max();
-        let goes = !members.voters.contains(&turn.id) && !members.voters.is_empty();
-        let leader = self.raft().leader().filter(|leader| *leader != turn.id);
-        let leader = leader.or_else(|| others().filter(|_| goes));
-        turn.send(client, Message::NotLeader { op, leader });
+        let newest_voter = || members.voters.iter().copied().filter(|node| *node != ctx.id).max();
+        let is_non_voter = !members.voters.contains(&ctx.id) && !members.voters.is_empty();
+        let leader = self.raft().leader().filter(|leader| *leader != ctx.id);
+        let leader = leader.or_else(|| newest_voter().filter(|_| is_non_voter));
+        ctx.send(client, Message::NotLeader { op, leader });
     }
 
-    fn propose(&mut self, client: NodeId, call: &Rc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
-        let command = Rc::new(Command::new(call.session, call.op, call.acts.clone()));
-        let proposed = turn.within(|inner| self.raft_mut().propose(alloc::vec![command], inner));
+    fn propose(
+        &mut self,
+        client: NodeId,
+        request: &Rc<ClientRequest>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let command = Rc::new(Command::new(request.session, request.op, request.ops.clone()));
+        let proposed = ctx.within(|inner| self.raft_mut().propose(alloc::vec![command], inner));
         match proposed {
-            Ok(mark) => self.open.push(Open { mark, client, op: call.op }),
-            Err(_) => self.turn_away(client, call.op, turn),
+            Ok(entry_id) => {
+                self.proposals.push(PendingProposal { entry_id, client, op: request.op })
+            }
+            Err(_) => self.redirect(client, request.op, ctx),
         }
     }
 
-    fn read(&mut self, client: NodeId, call: &Rc<ClientRequest>, turn: &mut ProcessTurn<'_>) {
-        let mut reading = call.reading.unwrap_or_default();
-        let leads = self.raft().role() == Role::Leader;
-        if reading.needs_leader() && !leads {
-            self.turn_away(client, call.op, turn);
+    fn start_read(
+        &mut self,
+        client: NodeId,
+        request: &Rc<ClientRequest>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let mut read_mode = request.read_mode.unwrap_or_default();
+        let is_leader = self.raft().role() == Role::Leader;
+        if read_mode.needs_leader() && !is_leader {
+            self.redirect(client, request.op, ctx);
             return;
         }
-        if self.config.reads_at_once {
-            reading = ReadMode::Local;
+        if self.config.skip_read_confirmation {
+            read_mode = ReadMode::Local;
         }
-        let mut read = Read {
-            number: 0,
+        let mut read = PendingRead {
+            read_id: 0,
             client,
-            call: call.clone(),
-            floor: Some(call.floor),
-            since: turn.now,
+            request: request.clone(),
+            min_index: Some(request.min_index),
+            received_at: ctx.now,
         };
-        match reading {
+        match read_mode {
             ReadMode::Log | ReadMode::Index | ReadMode::Lease | ReadMode::Follower => {
-                self.count += 1;
-                read.number = self.count;
-                read.floor = None;
-                let (number, name) = (self.count, call.session);
+                self.last_read_id += 1;
+                read.read_id = self.last_read_id;
+                read.min_index = None;
+                let (read_id, client_id) = (self.last_read_id, request.session);
                 self.reads.push(read);
-                let lease = reading == ReadMode::Lease;
-                turn.within(|inner| self.raft_mut().read(number, name, lease, inner));
+                let lease = read_mode == ReadMode::Lease;
+                ctx.within(|inner| self.raft_mut().read(read_id, client_id, lease, inner));
                 return;
             }
-            ReadMode::Within(span) => {
-                let fresh = self.raft().fresh().is_some_and(|stamp| turn.now.since(stamp) <= span);
+            ReadMode::Within(max_staleness) => {
+                let fresh = self
+                    .raft()
+                    .safe_time()
+                    .is_some_and(|stamp| ctx.now.since(stamp) <= max_staleness);
                 if !fresh {
-                    turn.note(Note::TooStale { op: call.op });
-                    self.turn_away(client, call.op, turn);
+                    ctx.trace(ReplicaEvent::TooStale { op: request.op });
+                    self.redirect(client, request.op, ctx);
                     return;
                 }
-                read.floor = Some(self.raft().commit());
+                read.min_index = Some(self.raft().commit());
             }
-            ReadMode::Local => read.floor = Some(Index(0)),
+            ReadMode::Local => read.min_index = Some(Index(0)),
             ReadMode::Session | ReadMode::Monotonic => {}
         }
         self.reads.push(read);
     }
 
-    fn answer(&self, client: NodeId, op: u32, answer: Answer, turn: &mut ProcessTurn<'_>) {
-        turn.send(client, Message::ClientReply { op, answer, index: self.applied() });
+    fn reply(&self, client: NodeId, op: u32, reply: CommandResult, ctx: &mut ProcessContext<'_>) {
+        ctx.send(client, Message::ClientReply { op, outcomes: reply, index: self.applied() });
     }
 
     /// Runs after every input: applies committed entries, replies to clients, compacts the log and
     /// advances admin commands.
-    fn settle(&mut self, turn: &mut ProcessTurn<'_>) {
+    fn process_ready(&mut self, ctx: &mut ProcessContext<'_>) {
         if self.log.restore() {
             let items: Vec<Item> = self.store().items().cloned().collect();
             let (index, digest) = (self.applied(), self.store().state_digest());
-            turn.note(Note::Restored { index, items: items.into(), digest });
+            ctx.trace(ReplicaEvent::Restored { index, items: items.into(), digest });
         }
-        while let Some((mark, applied)) = self.log.apply() {
+        while let Some((entry_id, applied)) = self.log.apply() {
             if let Some(applied) = applied {
-                self.applied_one(mark, &applied, turn);
+                self.on_applied(entry_id, &applied, ctx);
             }
         }
-        self.close(turn);
-        while let Some((number, index)) = self.raft_mut().next_read() {
-            self.read_at(number, index, turn);
+        self.fail_superseded_proposals(ctx);
+        while let Some((read_id, index)) = self.raft_mut().next_read() {
+            self.on_read_index(read_id, index, ctx);
         }
-        self.answer_reads(turn);
-        turn.within(|inner| self.log.compact_beyond(self.config.log_bytes, inner));
+        self.serve_reads(ctx);
+        ctx.within(|inner| self.log.maybe_compact(self.config.max_log_bytes, inner));
         if self.raft().role() == Role::Leader {
-            self.carry_out(turn);
+            self.run_leader_commands(ctx);
         } else {
             // Joining nodes will retry with the new leader.
-            self.guests.clear();
-            self.forget_done();
+            self.join_requests.clear();
+            self.discard_obsolete_command();
         }
-        turn.within(|inner| self.raft_mut().release(inner));
+        ctx.within(|inner| self.raft_mut().end_batch(inner));
     }
 
-    fn applied_one(&mut self, mark: EntryId, applied: &Applied, turn: &mut ProcessTurn<'_>) {
-        let again = !matches!(applied, Applied::Now(_));
-        let (Applied::Now(answer) | Applied::Before(answer)) = applied else { return };
-        let written = answer.iter().filter_map(|outcome| match outcome {
+    fn on_applied(
+        &mut self,
+        entry_id: EntryId,
+        applied: &ApplyResult,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let is_duplicate = !matches!(applied, ApplyResult::Executed(_));
+        let (ApplyResult::Executed(outcomes) | ApplyResult::Duplicate(outcomes)) = applied else {
+            return;
+        };
+        let written = outcomes.iter().filter_map(|outcome| match outcome {
             Outcome::Written(item) => Some(item.clone()),
             _ => None,
         });
         let (items, digest) = (written.collect(), self.store().state_digest());
-        turn.note(Note::Applied { index: mark.index, again, items, digest });
-        if let Some(place) = self.open.iter().position(|open| open.mark == mark) {
-            let open = self.open.swap_remove(place);
-            self.answer(open.client, open.op, answer.clone(), turn);
+        ctx.trace(ReplicaEvent::Applied { index: entry_id.index, is_duplicate, items, digest });
+        if let Some(position) =
+            self.proposals.iter().position(|proposal| proposal.entry_id == entry_id)
+        {
+            let proposal = self.proposals.swap_remove(position);
+            self.reply(proposal.client, proposal.op, outcomes.clone(), ctx);
         }
     }
 
     /// Redirects clients whose log index was passed without a reply, as when another leader
     /// overwrote the entry.
-    fn close(&mut self, turn: &mut ProcessTurn<'_>) {
+    fn fail_superseded_proposals(&mut self, ctx: &mut ProcessContext<'_>) {
         let applied = self.applied();
-        if self.open.iter().all(|open| open.mark.index > applied) {
+        if self.proposals.iter().all(|proposal| proposal.entry_id.index > applied) {
             return;
         }
-        let (gone, kept): (Vec<Open>, Vec<Open>) =
-            self.open.iter().partition(|open| open.mark.index <= applied);
-        self.open = kept;
-        for open in gone {
-            self.turn_away(open.client, open.op, turn);
+        let (superseded, remaining): (Vec<PendingProposal>, Vec<PendingProposal>) =
+            self.proposals.iter().partition(|proposal| proposal.entry_id.index <= applied);
+        self.proposals = remaining;
+        for proposal in superseded {
+            self.redirect(proposal.client, proposal.op, ctx);
         }
     }
 
-    fn read_at(&mut self, number: u64, index: Result<Index, Refusal>, turn: &mut ProcessTurn<'_>) {
-        let Some(place) = self.reads.iter().position(|read| read.number == number) else { return };
+    fn on_read_index(
+        &mut self,
+        read_id: u64,
+        index: Result<Index, RaftError>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(position) = self.reads.iter().position(|read| read.read_id == read_id) else {
+            return;
+        };
         match index {
-            Ok(index) => self.reads[place].floor = Some(index),
+            Ok(index) => self.reads[position].min_index = Some(index),
             Err(_) => {
-                let read = self.reads.swap_remove(place);
-                self.turn_away(read.client, read.call.op, turn);
+                let read = self.reads.swap_remove(position);
+                self.redirect(read.client, read.request.op, ctx);
             }
         }
     }
 
-    fn answer_reads(&mut self, turn: &mut ProcessTurn<'_>) {
-        let (applied, now) = (self.applied(), turn.now);
-        let is_ready = |read: &Read| read.floor.is_some_and(|floor| floor <= applied);
-        let is_late = |read: &Read| now.since(read.since) > READ_TIMEOUT;
-        if !self.reads.iter().any(|read| is_ready(read) || is_late(read)) {
+    fn serve_reads(&mut self, ctx: &mut ProcessContext<'_>) {
+        let (applied, now) = (self.applied(), ctx.now);
+        let is_ready =
+            |read: &PendingRead| read.min_index.is_some_and(|min_index| min_index <= applied);
+        let is_expired = |read: &PendingRead| now.since(read.received_at) > READ_TIMEOUT;
+        if !self.reads.iter().any(|read| is_ready(read) || is_expired(read)) {
             return;
         }
-        let mut kept = Vec::new();
+        let mut remaining = Vec::new();
         for read in core::mem::take(&mut self.reads) {
             if is_ready(&read) {
-                let look = |act: &Op| match act.verb {
-                    Verb::Scan(count) => Rc::make_mut(self.log.state_mut()).scan(&act.key, count),
-                    _ => self.store().look(&act.key),
+                let execute = |op: &Op| match op.verb {
+                    OpKind::Scan(count) => Rc::make_mut(self.log.state_mut()).scan(&op.key, count),
+                    _ => self.store().lookup(&op.key),
                 };
-                let found = read.call.acts.iter().map(look).collect();
-                self.answer(read.client, read.call.op, found, turn);
-            } else if is_late(&read) {
-                self.turn_away(read.client, read.call.op, turn);
+                let outcomes = read.request.ops.iter().map(execute).collect();
+                self.reply(read.client, read.request.op, outcomes, ctx);
+            } else if is_expired(&read) {
+                self.redirect(read.client, read.request.op, ctx);
             } else {
-                kept.push(read);
+                remaining.push(read);
             }
         }
-        self.reads = kept;
+        self.reads = remaining;
     }
 }
 
 #[must_use]
-pub fn session(node: NodeId, life: u64) -> ClientId {
-    u64::from(node.0) << 32 | life & 0xffff_ffff
+pub fn session_id(node: NodeId, incarnation: u64) -> ClientId {
+    u64::from(node.0) << 32 | incarnation & 0xffff_ffff
 }

@@ -1,41 +1,41 @@
 //! Options of a `raft` statement: `5 nodes, election 150ms..300ms, reads lease 100ms`.
 
-use super::kv::Rules;
+use super::keywords::READ_MODES;
+use super::kv::KvOptions;
 use super::read_mode::ReadMode;
 use super::replica::ReplicaConfig;
-use super::words::READINGS;
 use crate::bugs::Bug;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::text::quantity::Unit;
-use shardlab_base::text::reader::{Read, Reader, range};
-use shardlab_base::{NodeId, Span};
+use shardlab_base::text::reader::{ParseResult, Reader, range};
+use shardlab_base::{Duration, NodeId};
 use shardlab_raft::bug::Bugs;
-use shardlab_raft::config::Flaw;
+use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
 use shardlab_storage::Item;
 
-pub const REPLICAS_MAX: u64 = 25;
-const WINDOW_MAX: u64 = 10_000;
+pub const MAX_REPLICAS: u64 = 25;
+const MAX_WINDOW: u64 = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     /// Range of the randomized election timeout.
-    pub election: (Span, Span),
-    pub heartbeat: Span,
+    pub election_timeout: (Duration, Duration),
+    pub heartbeat_interval: Duration,
     pub pre_vote: bool,
     /// The leader steps down when it loses contact with a quorum.
     pub check_quorum: bool,
     /// Default for reads that specify no mode.
-    pub reading: ReadMode,
+    pub read_mode: ReadMode,
     /// Duration of the leader's read lease.
-    pub lease: Option<Span>,
+    pub lease: Option<Duration>,
     /// Log size that triggers compaction. `None` disables snapshots.
-    pub log_bytes: Option<u64>,
-    pub piece_bytes: u64,
+    pub max_log_bytes: Option<u64>,
+    pub snapshot_chunk_bytes: u64,
     /// Size limit of one append, unless a single entry is larger.
-    pub append_bytes: u64,
+    pub max_append_bytes: u64,
     /// Maximum number of in-flight appends per follower.
     pub window: u32,
     pub learners: u32,
@@ -45,16 +45,16 @@ impl Default for Spec {
     fn default() -> Self {
         let config = raft::Config::default();
         Self {
-            election: config.election,
-            heartbeat: config.heartbeat,
+            election_timeout: config.election_timeout,
+            heartbeat_interval: config.heartbeat_interval,
             pre_vote: config.pre_vote,
             check_quorum: config.check_quorum,
-            reading: ReadMode::Index,
+            read_mode: ReadMode::Index,
             lease: None,
-            log_bytes: Some(64 << 10),
-            piece_bytes: config.piece_bytes,
-            append_bytes: config.append_bytes,
-            window: config.window,
+            max_log_bytes: Some(64 << 10),
+            snapshot_chunk_bytes: config.snapshot_chunk_bytes,
+            max_append_bytes: config.max_append_bytes,
+            window: config.max_inflight_appends,
             learners: 0,
         }
     }
@@ -62,93 +62,98 @@ impl Default for Spec {
 
 /// The initial membership and data of a replica.
 #[derive(Clone, Debug)]
-pub struct Founding {
-    pub founders: Rc<[NodeId]>,
+pub struct ReplicaBootstrap {
+    pub initial_voters: Rc<[NodeId]>,
     /// Empty for a replica that joins later.
     pub members: Membership,
     pub preloaded: Rc<[Item]>,
     /// `None` for an initial member; otherwise whether to join as a voter or as a learner.
-    pub joins: Option<bool>,
+    pub join_as_voter: Option<bool>,
 }
 
 impl Spec {
     /// Parses one option or the node count.
-    pub fn option(&mut self, reader: &mut Reader<'_, '_>, nodes: &mut u32) -> Read<()> {
-        match reader.ahead() {
+    pub fn parse_option(
+        &mut self,
+        reader: &mut Reader<'_, '_>,
+        nodes: &mut u32,
+    ) -> ParseResult<()> {
+        match reader.peek_text() {
             "election" => {
-                reader.take();
-                self.election = wait(reader)?;
+                reader.next_token();
+                self.election_timeout = parse_election_timeout(reader)?;
             }
             "heartbeat" => {
-                reader.take();
-                self.heartbeat = reader.time("how often the leader says that it is there")?;
+                reader.next_token();
+                self.heartbeat_interval =
+                    reader.duration("how often the leader says that it is there")?;
             }
             "reads" => {
-                reader.take();
+                reader.next_token();
                 reader.accept("by");
-                self.reading = reading(reader)?;
-                if self.reading == ReadMode::Lease {
-                    let timed = reader.peek().is_some_and(|token| token.raw != ",");
-                    self.lease = Some(match timed {
-                        true => reader.time("for how long a leader may answer alone")?,
+                self.read_mode = parse_read_mode(reader)?;
+                if self.read_mode == ReadMode::Lease {
+                    let has_duration = reader.peek().is_some_and(|token| token.raw != ",");
+                    self.lease = Some(match has_duration {
+                        true => reader.duration("for how long a leader may answer alone")?,
                         // Leave a third of the minimum election timeout as a margin for clock
                         // drift.
-                        false => Span(self.election.0.0 * 2 / 3),
+                        false => Duration(self.election_timeout.0.0 * 2 / 3),
                     });
                 }
             }
             "lease" => {
-                reader.take();
-                self.lease = Some(reader.time("for how long a leader may answer alone")?);
+                reader.next_token();
+                self.lease = Some(reader.duration("for how long a leader may answer alone")?);
             }
             "snapshot" | "snapshots" => {
-                reader.take();
+                reader.next_token();
                 reader.accept("every");
                 let bytes = reader.bytes("how large the log may grow", 1_000_000_000)?;
                 if bytes < 100 {
-                    return reader.refuse(String::from("A log of less than 100B holds nothing."));
+                    return reader.fail(String::from("A log of less than 100B holds nothing."));
                 }
-                self.log_bytes = Some(bytes);
+                self.max_log_bytes = Some(bytes);
             }
             "piece" | "pieces" => {
-                reader.take();
+                reader.next_token();
                 reader.accept("of");
-                self.piece_bytes =
+                self.snapshot_chunk_bytes =
                     reader.bytes("how large a piece of a snapshot is", 10_000_000)?.max(1);
             }
             "batch" => {
-                reader.take();
-                let most = reader.bytes("how much one append carries", 10_000_000)?;
-                self.append_bytes = most.max(1);
+                reader.next_token();
+                let max_bytes = reader.bytes("how much one append carries", 10_000_000)?;
+                self.max_append_bytes = max_bytes.max(1);
             }
             "window" => {
-                reader.take();
+                reader.next_token();
                 self.window =
-                    reader.count("how many appends may be under way", 1, WINDOW_MAX)? as u32;
+                    reader.count("how many appends may be under way", 1, MAX_WINDOW)? as u32;
             }
             "no" => {
-                reader.take();
+                reader.next_token();
                 match reader.word("pre-vote, check-quorum or snapshots")? {
                     "pre-vote" | "prevote" => self.pre_vote = false,
                     "check-quorum" => self.check_quorum = false,
-                    "snapshot" | "snapshots" => self.log_bytes = None,
+                    "snapshot" | "snapshots" => self.max_log_bytes = None,
                     other => {
-                        return reader.refuse(format!(
+                        return reader.fail(format!(
                             "\"{other}\" is not one of: pre-vote, check-quorum, snapshots."
                         ));
                     }
                 }
             }
             _ => {
-                let low = reader.count("a number of nodes, or an option", 0, 1_000_000)?;
-                let what = reader.ahead();
-                reader.take();
-                match (what, low) {
-                    ("nodes" | "node", 1..=REPLICAS_MAX) => *nodes = low as u32,
-                    ("learners" | "learner", 0..=REPLICAS_MAX) => self.learners = low as u32,
+                let count = reader.count("a number of nodes, or an option", 0, 1_000_000)?;
+                let keyword = reader.peek_text();
+                reader.next_token();
+                match (keyword, count) {
+                    ("nodes" | "node", 1..=MAX_REPLICAS) => *nodes = count as u32,
+                    ("learners" | "learner", 0..=MAX_REPLICAS) => self.learners = count as u32,
                     ("nodes" | "node" | "learners" | "learner", _) => {
-                        return reader.refuse(format!(
-                            "A replicated store has 1 to {REPLICAS_MAX} nodes, and 0 to {REPLICAS_MAX} learners."
+                        return reader.fail(format!(
+                            "A replicated store has 1 to {MAX_REPLICAS} nodes, and 0 to {MAX_REPLICAS} learners."
                         ));
                     }
                     (other, _) => {
@@ -157,7 +162,7 @@ impl Spec {
                              election 150ms..300ms, heartbeat 30ms, reads index, lease 100ms, snapshot \
                              every 10kB, window 64, batch 4kB, no pre-vote, no check-quorum, timeout, deadline."
                         );
-                        return reader.refuse(message);
+                        return reader.fail(message);
                     }
                 }
             }
@@ -166,33 +171,36 @@ impl Spec {
     }
 
     /// Rejects inconsistent combinations after all options are parsed.
-    pub fn check(&self, reader: &mut Reader<'_, '_>) -> Read<()> {
-        match self.config().check() {
+    pub fn validate(&self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        match self.raft_config().validate() {
             // A later line may allow this with `bug long-lease`.
-            Ok(()) | Err(Flaw::LeaseLong) => Ok(()),
-            Err(flaw) => reader.refuse(format!("It cannot be set up so: {}.", flaw.words())),
+            Ok(()) | Err(RaftConfigError::LeaseTooLong) => Ok(()),
+            Err(error) => reader.fail(format!("It cannot be set up so: {}.", error.message())),
         }
     }
 
     #[must_use]
-    pub fn leases_too_long(&self) -> bool {
-        self.config().check() == Err(Flaw::LeaseLong)
+    pub fn is_lease_too_long(&self) -> bool {
+        self.raft_config().validate() == Err(RaftConfigError::LeaseTooLong)
     }
 
     /// Warns if a lease on the slowest clock can outlast the minimum election timeout on the
     /// fastest, which allows stale reads. Drift rates are in parts per million.
     #[must_use]
-    pub fn outlived(&self, (slowest, fastest): (i32, i32)) -> Option<String> {
+    pub fn lease_drift_warning(&self, (slowest, fastest): (i32, i32)) -> Option<String> {
         let lease = self.lease?;
-        let wait = self.election.0;
-        let truly = |span: Span, rate: i32| {
-            Span(span.0.saturating_mul(1_000_000) / (1_000_000 + i64::from(rate)).max(1) as u64)
+        let min_timeout = self.election_timeout.0;
+        let real_duration = |duration: Duration, rate: i32| {
+            Duration(
+                duration.0.saturating_mul(1_000_000) / (1_000_000 + i64::from(rate)).max(1) as u64,
+            )
         };
-        let (lasts, elect) = (truly(lease, slowest), truly(wait, fastest));
-        (lasts >= elect).then(|| {
-            let (lasts, elect) = (lasts.0 / 1_000, elect.0 / 1_000);
+        let (longest_lease, earliest_election) =
+            (real_duration(lease, slowest), real_duration(min_timeout, fastest));
+        (longest_lease >= earliest_election).then(|| {
+            let (longest_lease, earliest_election) = (longest_lease.0 / 1_000, earliest_election.0 / 1_000);
             format!(
-                "With such clocks a lease of {lease} can last {lasts}ms, and the others may elect a leader after {elect}ms: \
+                "With such clocks a lease of {lease} can last {longest_lease}ms, and the others may elect a leader after {earliest_election}ms: \
                  reads can be stale."
             )
         })
@@ -200,68 +208,68 @@ impl Spec {
 
     /// The Raft configuration, without membership or planted bugs.
     #[must_use]
-    pub fn config(&self) -> raft::Config {
+    pub fn raft_config(&self) -> raft::Config {
         raft::Config {
-            election: self.election,
-            heartbeat: self.heartbeat,
+            election_timeout: self.election_timeout,
+            heartbeat_interval: self.heartbeat_interval,
             pre_vote: self.pre_vote,
             check_quorum: self.check_quorum,
             lease: self.lease,
-            window: self.window,
-            piece_bytes: self.piece_bytes,
-            append_bytes: self.append_bytes,
+            max_inflight_appends: self.window,
+            snapshot_chunk_bytes: self.snapshot_chunk_bytes,
+            max_append_bytes: self.max_append_bytes,
             ..raft::Config::default()
         }
     }
 
     #[must_use]
-    pub fn build(&self, founding: Founding, bugs: &[Bug]) -> ReplicaConfig {
-        let Founding { founders, members, preloaded, joins } = founding;
-        let of_raft = bugs.iter().fold(Bugs::default(), |all, bug| match bug {
+    pub fn replica_config(&self, bootstrap: ReplicaBootstrap, bugs: &[Bug]) -> ReplicaConfig {
+        let ReplicaBootstrap { initial_voters, members, preloaded, join_as_voter } = bootstrap;
+        let raft_bugs = bugs.iter().fold(Bugs::default(), |all, bug| match bug {
             Bug::Raft(bug) => all.with(*bug),
             Bug::NoDedup | Bug::ForgetClients | Bug::LocalRead | Bug::LongLease => all,
         });
         let members = Rc::new(members);
-        let set_up = raft::Config { members, bugs: of_raft, ..self.config() };
+        let raft_config = raft::Config { members, bugs: raft_bugs, ..self.raft_config() };
         ReplicaConfig {
-            raft: Rc::new(set_up),
-            founders,
-            joins,
-            log_bytes: self.log_bytes.unwrap_or(u64::MAX),
+            raft: Rc::new(raft_config),
+            initial_voters,
+            join_as_voter,
+            max_log_bytes: self.max_log_bytes.unwrap_or(u64::MAX),
             preloaded,
-            rules: Rules {
-                once: !bugs.contains(&Bug::NoDedup),
-                keeps_sessions: !bugs.contains(&Bug::ForgetClients),
+            options: KvOptions {
+                deduplicate: !bugs.contains(&Bug::NoDedup),
+                snapshot_sessions: !bugs.contains(&Bug::ForgetClients),
             },
-            reads_at_once: bugs.contains(&Bug::LocalRead),
+            skip_read_confirmation: bugs.contains(&Bug::LocalRead),
         }
     }
 }
 
-fn wait(reader: &mut Reader<'_, '_>) -> Read<(Span, Span)> {
-    let Some(token) = reader.take() else {
-        return reader.refuse(String::from("How long? Such as: election 150ms..300ms"));
+fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, Duration)> {
+    let Some(token) = reader.next_token() else {
+        return reader.fail(String::from("How long? Such as: election 150ms..300ms"));
     };
     match range(token.raw) {
         Some((low, high)) if low.unit == Unit::Time && high.unit == Unit::Time => {
-            let span = |millionths: i64| Span(u64::try_from(millionths).unwrap_or(0));
-            Ok((span(low.millionths), span(high.millionths)))
+            let duration = |millionths: i64| Duration(u64::try_from(millionths).unwrap_or(0));
+            Ok((duration(low.millionths), duration(high.millionths)))
         }
-        _ => reader.refuse(String::from("This wait is a range, such as 150ms..300ms.")),
+        _ => reader.fail(String::from("This wait is a range, such as 150ms..300ms.")),
     }
 }
 
 /// Parses `index`, `lease`, `within 500ms` and so on.
-pub fn reading(reader: &mut Reader<'_, '_>) -> Read<ReadMode> {
-    let Some(token) = reader.take() else {
-        return reader.refuse(String::from("How? Such as: reads index"));
+pub fn parse_read_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
+    let Some(token) = reader.next_token() else {
+        return reader.fail(String::from("How? Such as: reads index"));
     };
     if token.raw == "within" {
-        return Ok(ReadMode::Within(reader.time("how stale a read may be")?));
+        return Ok(ReadMode::Within(reader.duration("how stale a read may be")?));
     }
-    match ReadMode::named(token.raw) {
-        Some(reading) => Ok(reading),
-        None => reader.unknown("way to read", token, READINGS),
+    match ReadMode::from_keyword(token.raw) {
+        Some(read_mode) => Ok(read_mode),
+        None => reader.unknown("way to read", token, READ_MODES),
     }
 }
 
@@ -271,48 +279,51 @@ mod tests {
     use alloc::vec;
     use alloc::vec::Vec;
 
-    fn read(text: &str) -> Result<(Spec, u32), String> {
+    fn parse(text: &str) -> Result<(Spec, u32), String> {
         let lines = shardlab_base::text::token::lines(text);
-        let mut problems = Vec::new();
-        let mut reader = Reader::new(&lines[0], &mut problems);
+        let mut diagnostics = Vec::new();
+        let mut reader = Reader::new(&lines[0], &mut diagnostics);
         let (mut spec, mut nodes) = (Spec::default(), 3);
-        let mut done = spec.option(&mut reader, &mut nodes);
-        while done.is_ok() && reader.accept(",") {
-            done = spec.option(&mut reader, &mut nodes);
+        let mut result = spec.parse_option(&mut reader, &mut nodes);
+        while result.is_ok() && reader.accept(",") {
+            result = spec.parse_option(&mut reader, &mut nodes);
         }
-        match done.and_then(|()| spec.check(&mut reader)) {
+        match result.and_then(|()| spec.validate(&mut reader)) {
             Ok(()) => Ok((spec, nodes)),
-            Err(_) => Err(problems.remove(0).message),
+            Err(_) => Err(diagnostics.remove(0).message),
         }
     }
 
     #[test]
-    fn an_option_of_another_store_is_an_error() {
-        let read_one = |text| read(text).map(|_| ()).unwrap_err();
-        assert!(read_one("5 vnodes").contains("nothing that a raft cluster has"));
-        assert!(read_one("no sloppy").contains("\"sloppy\" is not one of"));
-        assert!(read_one("reads quorum").contains("There is no way to read \"quorum\""));
-        assert!(read_one("26 nodes").contains("1 to 25"));
-        assert!(read_one("heartbeat 2s").contains("It cannot be set up so"));
+    fn invalid_options_are_rejected() {
+        let error_of = |text| parse(text).map(|_| ()).unwrap_err();
+        assert!(error_of("5 vnodes").contains("nothing that a raft cluster has"));
+        assert!(error_of("no sloppy").contains("\"sloppy\" is not one of"));
+        assert!(error_of("reads quorum").contains("There is no way to read \"quorum\""));
+        assert!(error_of("26 nodes").contains("1 to 25"));
+        assert!(error_of("heartbeat 2s").contains("It cannot be set up so"));
     }
 
     #[test]
-    fn what_is_said_is_what_is_built() {
+    fn options_reach_replica_config() {
         let (spec, nodes) =
-            read("5 nodes, 2 learners, no pre-vote, no snapshots, window 7").expect("it reads");
+            parse("5 nodes, 2 learners, no pre-vote, no snapshots, window 7").expect("it reads");
         assert_eq!((nodes, spec.learners), (5, 2));
-        let founding = Founding {
-            founders: Rc::from([NodeId(0)]),
-            members: Membership::of(vec![NodeId(0)]),
+        let bootstrap = ReplicaBootstrap {
+            initial_voters: Rc::from([NodeId(0)]),
+            members: Membership::from_voters(vec![NodeId(0)]),
             preloaded: Rc::from([]),
-            joins: Some(true),
+            join_as_voter: Some(true),
         };
-        let built = spec.build(founding.clone(), &[Bug::NoDedup]);
-        assert_eq!((built.raft.pre_vote, built.raft.window, built.log_bytes), (false, 7, u64::MAX));
+        let built = spec.replica_config(bootstrap.clone(), &[Bug::NoDedup]);
         assert_eq!(
-            (built.rules.once, built.rules.keeps_sessions, built.joins),
+            (built.raft.pre_vote, built.raft.max_inflight_appends, built.max_log_bytes),
+            (false, 7, u64::MAX)
+        );
+        assert_eq!(
+            (built.options.deduplicate, built.options.snapshot_sessions, built.join_as_voter),
             (false, true, Some(true))
         );
-        assert!(spec.build(founding, &[]).rules.once);
+        assert!(spec.replica_config(bootstrap, &[]).options.deduplicate);
     }
 }

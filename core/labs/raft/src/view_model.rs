@@ -1,18 +1,18 @@
 //! Owned, serializable data for this lab's UI.
 
 use crate::read_mode::ReadMode;
-use crate::{Process, fact, story};
+use crate::{Process, entry_history, fact};
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_runtime::session::{EventFact, Session};
+use shardlab_runtime::session::{EventView, Session};
 
 pub use crate::fact::{
-    Belongs, CellFact, ClientFact, EntryKind, ProgressFact, RaftRole, ReplicaFact,
+    ClientView, EntryKind, LogEntryView, MembershipStatus, ProgressView, RaftRole, ReplicaView,
 };
 
 /// The replicas of all groups, including crashed ones, ordered by node ID.
 #[must_use]
-pub fn replicas(session: &Session) -> Vec<ReplicaFact> {
+pub fn replicas(session: &Session) -> Vec<ReplicaView> {
     let mut replicas: Vec<_> = session.sites().flat_map(fact::replicas).collect();
     replicas.sort_by_key(|replica| replica.id);
     replicas
@@ -20,7 +20,7 @@ pub fn replicas(session: &Session) -> Vec<ReplicaFact> {
 
 /// The clients of all groups, ordered by node ID.
 #[must_use]
-pub fn clients(session: &Session) -> Vec<ClientFact> {
+pub fn clients(session: &Session) -> Vec<ClientView> {
     let mut clients: Vec<_> = session.sites().flat_map(fact::clients).collect();
     clients.sort_by_key(|client| client.id);
     clients
@@ -28,14 +28,14 @@ pub fn clients(session: &Session) -> Vec<ClientFact> {
 
 /// The client with the given name.
 #[must_use]
-pub fn client(session: &Session, name: &str) -> Option<ClientFact> {
+pub fn client(session: &Session, name: &str) -> Option<ClientView> {
     session.sites().flat_map(fact::clients).find(|client| session.name(client.id) == name)
 }
 
 /// The events that replicated, committed or overwrote a log entry.
 #[must_use]
-pub fn entry_history(session: &Session, cluster: usize, index: u64, term: u32) -> Vec<EventFact> {
-    session.story(|past| story::entry(past, cluster, index, term))
+pub fn entry_history(session: &Session, cluster: usize, index: u64, term: u32) -> Vec<EventView> {
+    session.explain(|history| entry_history::explain(history, cluster, index, term))
 }
 
 /// Each group's name and default read mode.
@@ -43,6 +43,6 @@ pub fn entry_history(session: &Session, cluster: usize, index: u64, term: u32) -
 pub fn read_modes(session: &Session) -> Vec<(String, ReadMode)> {
     let stores = session.scenario().stores();
     stores
-        .filter_map(|spec| Some((spec.name.clone(), spec.kind.get::<Process>()?.reading)))
+        .filter_map(|spec| Some((spec.name.clone(), spec.kind.get::<Process>()?.read_mode)))
         .collect()
 }

@@ -1,38 +1,43 @@
 //! Builds a controller and storage nodes from a scenario and applies topology changes.
 
 use super::bugs::Bug;
-use super::controller::Ledger;
-use super::map::{ClusterMap, Edit, Map, Member, Plan, Step, Task};
-use super::reach::{ClientConfig, Start};
+use super::controller::ControllerState;
+use super::map::{
+    ClusterMap, Member, MigrationPhase, OwnershipMap, SharedClusterMap, TableEdit, TopologyTask,
+};
+use super::router::{ClientConfig, RingRouterConfig};
 use super::storage::StorageConfig;
-use super::{Config, Durable, Process, Request, Spec, fact, words};
+use super::{Config, Durable, Process, Request, Spec, fact, keywords};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::{Read, Reader};
+use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Owners;
-use shardlab_placement::strategy::Work;
-use shardlab_runtime::client::{Op, Verb};
+use shardlab_placement::strategy::PlacementCost;
+use shardlab_runtime::client::{Op, OpKind};
 use shardlab_runtime::lab::setup::{
-    Builder, Change, Deeds, Head, Newcomer, NoOrder, NoWay, Operation, Setup,
+    Builder, ClientOperation, CommonConfig, JoiningNode, NoCommand, NoMode, ScenarioActivity,
+    Setup, TopologyChange,
+};
+use shardlab_runtime::lab::{
+    AdminCommand, ClusterView, CommandGoal, KeyLocation, PlacementView, strategy,
 };
 use shardlab_runtime::lab::{Capabilities, LabInfo};
-use shardlab_runtime::lab::{Found, MapFact, Order, Site, Wish, strategy};
-use shardlab_sim::Power;
+use shardlab_sim::PowerState;
 use shardlab_storage::{Batch, Key};
 
 #[derive(Clone, Debug)]
-pub struct Built {
+pub struct RingCluster {
     pub controller: NodeId,
     /// The initial cluster map.
-    pub plan: Plan,
+    pub plan: SharedClusterMap,
     pub bugs: Rc<Vec<Bug>>,
 }
 
-impl Built {
-    fn storage(&self, member: Member, plan: Plan) -> Config {
+impl RingCluster {
+    fn storage_config(&self, member: Member, plan: SharedClusterMap) -> Config {
         let (controller, bugs) = (self.controller, self.bugs.clone());
         let Member { name, weight, site, .. } = member;
         let config = StorageConfig { controller, name, weight, site, plan, bugs };
@@ -41,15 +46,15 @@ impl Built {
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: words::STATEMENTS,
-    invariants: words::LAWS,
-    examples: words::EXAMPLES,
-    duration_metrics: words::TIMES,
-    events: words::EVENTS,
-    places: true,
-    metrics: words::METRICS,
+    statements: keywords::STATEMENTS,
+    invariants: keywords::INVARIANTS,
+    examples: keywords::EXAMPLES,
+    duration_metrics: keywords::DURATION_METRICS,
+    events: keywords::EVENTS,
+    uses_placement: true,
+    metrics: keywords::METRICS,
     skips_down_replicas: true,
-    suggested_expectation: words::CLAIM,
+    suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     holds_keys: true,
     has_clients: true,
     ..LabInfo::DEFAULT
@@ -57,162 +62,194 @@ pub(crate) const INFO: LabInfo = LabInfo {
 
 impl Capabilities for Spec {
     /// Clocks matter only if several nodes can assign versions to one key.
-    fn reads_wall(&self, head: &Head, deeds: Deeds) -> bool {
-        head.replicas > 1 || deeds.moves
+    fn uses_wall_clock(&self, common: &CommonConfig, activity: ScenarioActivity) -> bool {
+        common.replicas > 1 || activity.moves
     }
 
-    fn word(&self, head: &Head) -> &'static str {
-        head.strategy.word()
+    fn keyword(&self, common: &CommonConfig) -> &'static str {
+        common.strategy.keyword()
     }
 
-    fn copies(&self, head: &Head) -> u32 {
-        head.replicas
+    fn preloaded_replicas(&self, common: &CommonConfig) -> u32 {
+        common.replicas
     }
 
-    fn work(&self, head: &Head) -> Option<Work> {
-        Some(head.strategy.work(head.nodes.into()))
+    fn placement_cost(&self, common: &CommonConfig) -> Option<PlacementCost> {
+        Some(common.strategy.estimate_cost(common.nodes.into()))
     }
 
-    fn bears(&self, head: &Head) -> Option<u32> {
-        Some(head.replicas.saturating_sub(1))
+    fn tolerated_disk_losses(&self, common: &CommonConfig) -> Option<u32> {
+        Some(common.replicas.saturating_sub(1))
     }
 }
 
 impl Setup for Spec {
-    type Built = Built;
+    type Built = RingCluster;
     type Process = Process;
-    type Way = NoWay;
-    type Own = NoOrder;
+    type Mode = NoMode;
+    type Command = NoCommand;
 
     /// Also accepts unsupported strategies, so that parsing can reject them with a reason.
-    fn begins(word: &str) -> bool {
-        strategy::named(word).is_some()
+    fn declares_cluster(word: &str) -> bool {
+        strategy::from_keyword(word).is_some()
     }
 
-    fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
-        let Some(strategy) = strategy::named(word) else {
-            return reader.refuse(format!("There is no kind of cluster \"{word}\"."));
+    fn parse(word: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let Some(strategy) = strategy::from_keyword(word) else {
+            return reader.fail(format!("There is no kind of cluster \"{word}\"."));
         };
-        if strategy.is_by_load() {
-            return reader.refuse(String::from(
+        if strategy.is_load_dependent() {
+            return reader.fail(String::from(
                 "Bounded load needs to know every key; it has only a placement analysis: place a: bounded, 10 nodes",
             ));
         }
-        let (mut spec, mut head) = (Self::default(), Head::of(strategy));
-        strategy::options(reader, &mut head, true, |reader, head| {
-            Ok(spec.option(reader)? || head.timeout(reader)?)
+        let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));
+        strategy::parse_options(reader, &mut common, true, |reader, common| {
+            Ok(spec.parse_option(reader)? || common.parse_timeout(reader)?)
         })?;
-        Ok((spec, head))
+        Ok((spec, common))
     }
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> Built {
-        let head = builder.cluster().head.clone();
-        let strategy = Rc::new(head.strategy);
+    fn build(&self, builder: &mut Builder<'_, Process>) -> RingCluster {
+        let common = builder.cluster().common.clone();
+        let strategy = Rc::new(common.strategy);
         let bugs = builder.bugs().collect();
-        let controller = builder.enroll("controller", Role::Controller);
+        let controller = builder.register_node("controller", Role::Controller);
         let mut members = Vec::new();
-        for number in 1..=head.nodes {
-            let short = format!("n{number}");
-            let node = builder.enroll(&short, Role::Storage);
-            let site = builder.site(&short, &builder.full_name(&short));
-            let weight = builder.weight(&short);
-            members.push(Member::founding(node, short.as_str().into(), weight, site));
+        for number in 1..=common.nodes {
+            let short_name = format!("n{number}");
+            let node = builder.register_node(&short_name, Role::Storage);
+            let site = builder.location(&short_name, &builder.full_name(&short_name));
+            let weight = builder.weight(&short_name);
+            members.push(Member::founding(node, short_name.as_str().into(), weight, site));
         }
-        let mut map = Map::new(&strategy, head.replicas as usize, members);
-        if map.placed().learns() {
-            map = map.taught(builder.key_set().iter());
+        let mut map = OwnershipMap::new(&strategy, common.replicas as usize, members);
+        if map.placement().needs_key_sample() {
+            map = map.trained_on(builder.key_set().iter());
         }
-        let plan = Plan::new(ClusterMap {
+        let plan = SharedClusterMap::new(ClusterMap {
             epoch: 1,
             map,
             next: None,
             task: None,
-            step: Step::Idle,
-            floor: 0,
+            phase: MigrationPhase::Idle,
+            version_floor: 0,
         });
-        let built = Built { controller, plan, bugs: Rc::new(bugs) };
-        let plan = &built.plan;
-        builder.install(controller, Config::Controller(Rc::new(self.build(plan.clone()))));
+        let state = RingCluster { controller, plan, bugs: Rc::new(bugs) };
+        let plan = &state.plan;
+        builder
+            .install(controller, Config::Controller(Rc::new(self.controller_config(plan.clone()))));
         for member in plan.map.members() {
             let node = member.node;
-            builder.install(node, built.storage(member.clone(), plan.clone()));
-            builder.preload(node, |durable| durable.disk.give());
+            builder.install(node, state.storage_config(member.clone(), plan.clone()));
+            builder.preload(node, |durable| durable.disk.provision());
         }
-        built
+        state
     }
 
-    fn in_line(process: &Process) -> u64 {
-        if let Process::Client(client) = process { client.in_line() } else { 0 }
+    fn queued_count(process: &Process) -> u64 {
+        if let Process::Client(client) = process { client.queued_count() } else { 0 }
     }
 
-    fn desk(built: &Built) -> NodeId {
-        built.controller
+    fn coordinator(state: &RingCluster) -> NodeId {
+        state.controller
     }
 
-    fn homes(built: &Built, key: &Key) -> Owners {
-        built.plan.map.owners(key)
+    fn initial_replicas(state: &RingCluster, key: &Key) -> Owners {
+        state.plan.map.owners(key)
     }
 
-    fn lay(durable: &mut Durable, batch: &Rc<Batch>) {
+    fn preload(durable: &mut Durable, batch: &Rc<Batch>) {
         durable.disk.load(batch);
     }
 
-    fn change(&self, built: &Built, change: &Change, builder: &mut Builder<'_, Process>) {
+    fn apply_change(
+        &self,
+        state: &RingCluster,
+        change: &TopologyChange,
+        builder: &mut Builder<'_, Process>,
+    ) {
         let edit = match change {
-            Change::Join(newcomer) if newcomer.votes => return join(built, newcomer, builder),
+            TopologyChange::Join(joining) if joining.is_voter => {
+                return join(state, joining, builder);
+            }
             // This lab has no learners.
-            Change::Join(_) => return,
+            TopologyChange::Join(_) => return,
             // A running node requests these changes itself; for a node that is down, queue them at
             // the controller.
-            Change::Leave(short) => return away(built, short, Task::Leave, builder),
-            Change::Weight(short, weight) => {
-                return away(built, short, |node| Task::Weight(node, *weight), builder);
+            TopologyChange::Leave(short_name) => {
+                return submit_if_down(state, short_name, TopologyTask::Leave, builder);
             }
-            Change::Split(key) => Edit::Split(key.clone()),
-            Change::Merge(key) => Edit::Merge(key.clone()),
-            Change::Move(key, to) => {
+            TopologyChange::Weight(short_name, weight) => {
+                return submit_if_down(
+                    state,
+                    short_name,
+                    |node| TopologyTask::Weight(node, *weight),
+                    builder,
+                );
+            }
+            TopologyChange::Split(key) => TableEdit::Split(key.clone()),
+            TopologyChange::Merge(key) => TableEdit::Merge(key.clone()),
+            TopologyChange::Move(key, to) => {
                 let Some(node) = builder.find(to) else { return };
-                Edit::Give(key.clone(), node)
+                TableEdit::Assign(key.clone(), node)
             }
         };
-        builder.request(built.controller, Request::Edit(edit));
+        builder.request(state.controller, Request::Edit(edit));
     }
 
-    fn client(&self, _: &str, built: &Built, builder: &Builder<'_, Process>) -> Option<Config> {
-        let start = Start { controller: built.controller, plan: built.plan.clone() };
-        let config = ClientConfig::new(builder.cluster().head.timeout, start);
+    fn client_config(
+        &self,
+        _: &str,
+        state: &RingCluster,
+        builder: &Builder<'_, Process>,
+    ) -> Option<Config> {
+        let router_config =
+            RingRouterConfig { controller: state.controller, plan: state.plan.clone() };
+        let config = ClientConfig::new(builder.cluster().common.timeout, router_config);
         Some(Config::Client(Rc::new(config)))
     }
 
-    fn map(site: Site<'_, Process>, built: &Built) -> Option<MapFact> {
-        fact::map(site, built)
+    fn placement_view(
+        site: ClusterView<'_, Process>,
+        state: &RingCluster,
+    ) -> Option<PlacementView> {
+        fact::placement_view(site, state)
     }
 
-    fn find(site: Site<'_, Process>, built: &Built, key: &str) -> Option<Found> {
-        let plan = fact::plan(site, built)?;
+    fn locate_key(
+        site: ClusterView<'_, Process>,
+        state: &RingCluster,
+        key: &str,
+    ) -> Option<KeyLocation> {
+        let plan = fact::current_plan(site, state)?;
         let owners = plan.map.owners(&Key::new(key));
-        let owners = owners.as_slice().iter().map(|node| site.table().name(*node)).collect();
-        Some(Found::by(plan.map.placed(), key, owners))
+        let owners = owners.as_slice().iter().map(|node| site.node_table().name(*node)).collect();
+        Some(KeyLocation::from_placement(plan.map.placement(), key, owners))
     }
 
-    fn waits(site: Site<'_, Process>, built: &Built, wish: &Wish) -> Option<String> {
-        fact::waits(site, built, wish)
+    fn pending_reason(
+        site: ClusterView<'_, Process>,
+        state: &RingCluster,
+        goal: &CommandGoal,
+    ) -> Option<String> {
+        fact::pending_reason(site, state, goal)
     }
 
-    fn order(order: &Order) -> Option<Request> {
+    fn admin_request(order: &AdminCommand) -> Option<Request> {
         Some(match order {
-            Order::Leave => Request::Leave,
-            Order::Weight(weight) => Request::Weight(*weight),
-            Order::Work(work) => Request::Work(work.clone()),
+            AdminCommand::Leave => Request::Leave,
+            AdminCommand::Weight(weight) => Request::Weight(*weight),
+            AdminCommand::SetWorkload(work) => Request::SetWorkload(work.clone()),
         })
     }
 
-    fn operate(operation: &Operation) -> Option<Request> {
+    fn client_request(operation: &ClientOperation) -> Option<Request> {
         let request = match operation {
-            Operation::Get(key) => Request::Get(key.clone()),
-            Operation::Put(key, value) => Request::Put(key.clone(), value.clone()),
-            Operation::Call(ops, way) => match (&**ops, way) {
-                ([Op { verb: Verb::Scan(count), key, .. }], None) => {
+            ClientOperation::Get(key) => Request::Get(key.clone()),
+            ClientOperation::Put(key, value) => Request::Put(key.clone(), value.clone()),
+            ClientOperation::Batch(ops, mode) => match (&**ops, mode) {
+                ([Op { verb: OpKind::Scan(count), key, .. }], None) => {
                     Request::Scan(key.clone(), *count)
                 }
                 _ => return None,
@@ -224,48 +261,52 @@ impl Setup for Spec {
 
 /// Starts a new or stopped node, which then asks to join. A retired or leaving node needs an
 /// explicit task, because the controller does not readmit it automatically.
-fn join(built: &Built, newcomer: &Newcomer, builder: &mut Builder<'_, Process>) {
-    let Newcomer { short, name, weight, .. } = newcomer;
-    if let Some(node) = builder.find(short) {
-        if builder.world().power(node) == Power::Down {
+fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Process>) {
+    let JoiningNode { short_name, name, weight, .. } = joining;
+    if let Some(node) = builder.find(short_name) {
+        if builder.world().power(node) == PowerState::Down {
             builder.start(node);
         }
-        let disk = builder.world().durable(built.controller);
-        let ledger = disk.and_then(|disk| disk.get::<Process>()?.ledger.clone());
-        if ledger.is_some_and(|ledger| ledger.goes(node)) {
-            tell_controller(built, Task::Join(node, *weight), builder);
+        let disk = builder.world().durable(state.controller);
+        let persistent = disk.and_then(|disk| disk.get::<Process>()?.controller_state.clone());
+        if persistent.is_some_and(|persistent| persistent.is_leaving_or_retired(node)) {
+            submit_task(state, TopologyTask::Join(node, *weight), builder);
         }
         return;
     }
-    let node = builder.enroll(short, Role::Storage);
-    let first = &built.plan.map;
-    let plan = Plan::new(ClusterMap::empty(first.strategy(), first.replicas()));
-    let site = builder.site(short, name);
-    let member = Member::founding(node, short.clone(), *weight, site);
-    builder.install(node, built.storage(member, plan));
+    let node = builder.register_node(short_name, Role::Storage);
+    let initial_map = &state.plan.map;
+    let plan =
+        SharedClusterMap::new(ClusterMap::empty(initial_map.strategy(), initial_map.replicas()));
+    let site = builder.location(short_name, name);
+    let member = Member::founding(node, short_name.clone(), *weight, site);
+    builder.install(node, state.storage_config(member, plan));
     builder.start(node);
 }
 
-fn away(
-    built: &Built,
-    short: &str,
-    task: impl FnOnce(NodeId) -> Task,
+fn submit_if_down(
+    state: &RingCluster,
+    short_name: &str,
+    task: impl FnOnce(NodeId) -> TopologyTask,
     builder: &mut Builder<'_, Process>,
 ) {
-    let Some(node) = builder.find(short) else { return };
-    if builder.world().power(node) == Power::Down {
-        tell_controller(built, task(node), builder);
+    let Some(node) = builder.find(short_name) else { return };
+    if builder.world().power(node) == PowerState::Down {
+        submit_task(state, task(node), builder);
     }
 }
 
 /// Queues a task at the controller, directly on its disk if it is down.
-fn tell_controller(built: &Built, task: Task, builder: &mut Builder<'_, Process>) {
-    let controller = built.controller;
-    if builder.world().power(controller) == Power::Down {
+fn submit_task(state: &RingCluster, task: TopologyTask, builder: &mut Builder<'_, Process>) {
+    let controller = state.controller;
+    if builder.world().power(controller) == PowerState::Down {
         builder.preload(controller, |durable| {
-            let ledger = &mut durable.ledger;
-            *ledger =
-                Some(Rc::new(Ledger::with_task(ledger.as_deref(), &built.plan, task.clone())));
+            let persistent = &mut durable.controller_state;
+            *persistent = Some(Rc::new(ControllerState::with_task(
+                persistent.as_deref(),
+                &state.plan,
+                task.clone(),
+            )));
         });
     }
     builder.request(controller, Request::Change(task));

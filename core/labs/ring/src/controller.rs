@@ -3,151 +3,159 @@
 //!
 //! Invariant: a map is durable before any node learns of it.
 
-use super::machine::{Process, ProcessTurn};
-use super::map::{ClusterMap, Map, Member, Plan, Standing, Step, Task};
-use super::message::{Hello, Message, Note, Reply, Request, Timer, Write};
-use super::ready;
+use super::machine::{Process, ProcessContext};
+use super::map::{
+    ClusterMap, Member, MigrationPhase, OwnershipMap, RingMemberStatus, SharedClusterMap,
+    TopologyTask,
+};
+use super::message::{Hello, Message, Reply, Request, RingEvent, Timer, Write};
+use super::readiness;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::Input;
-use shardlab_base::{NodeId, Span, Time};
-use shardlab_placement::site::Site;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_placement::failure_domain::FailureDomain;
 
 #[derive(Clone, Debug)]
 pub struct ControllerConfig {
     /// The initial cluster map.
-    pub plan: Plan,
-    pub beat: Span,
-    pub suspect: Span,
+    pub plan: SharedClusterMap,
+    pub heartbeat_interval: Duration,
+    pub suspect_after: Duration,
     /// Downtime after which a node's data is re-replicated; `None` means never.
-    pub rebuild: Option<Span>,
+    pub rebuild_after: Option<Duration>,
 }
 
 /// The controller's durable state.
 #[derive(Clone, Debug)]
-pub struct Ledger {
-    pub plan: Plan,
-    tasks: VecDeque<Task>,
+pub struct ControllerState {
+    pub plan: SharedClusterMap,
+    tasks: VecDeque<TopologyTask>,
     retired: BTreeSet<NodeId>,
 }
 
-impl Ledger {
-    fn first(plan: &Plan) -> Self {
+impl ControllerState {
+    fn initial(plan: &SharedClusterMap) -> Self {
         Self { plan: plan.clone(), tasks: VecDeque::new(), retired: BTreeSet::new() }
     }
 
     /// Adds a task to the on-disk state of a controller that is down.
     #[must_use]
-    pub fn with_task(found: Option<&Self>, first: &Plan, task: Task) -> Self {
-        let mut ledger = found.cloned().unwrap_or_else(|| Self::first(first));
-        ledger.welcome(&task);
-        if !ledger.tasks.contains(&task) && ledger.tasks.len() < TASKS_MAX {
-            ledger.tasks.push_back(task);
+    pub fn with_task(
+        existing: Option<&Self>,
+        initial_plan: &SharedClusterMap,
+        task: TopologyTask,
+    ) -> Self {
+        let mut persistent = existing.cloned().unwrap_or_else(|| Self::initial(initial_plan));
+        persistent.readmit(&task);
+        if !persistent.tasks.contains(&task) && persistent.tasks.len() < MAX_TASKS {
+            persistent.tasks.push_back(task);
         }
-        ledger
+        persistent
     }
 
     /// Whether the node has left or is due to leave, with no later join queued.
     #[must_use]
-    pub fn goes(&self, node: NodeId) -> bool {
+    pub fn is_leaving_or_retired(&self, node: NodeId) -> bool {
         let changes = self.plan.task.iter().chain(&self.tasks);
         let last = changes.rev().find_map(|task| match task {
-            Task::Leave(one) if *one == node => Some(true),
-            Task::Join(one, _) if *one == node => Some(false),
+            TopologyTask::Leave(target) if *target == node => Some(true),
+            TopologyTask::Join(target, _) if *target == node => Some(false),
             _ => None,
         });
         last.unwrap_or_else(|| self.retired.contains(&node))
     }
 
     /// An explicit join lets a retired node return.
-    fn welcome(&mut self, task: &Task) {
-        if let Task::Join(node, _) = task {
+    fn readmit(&mut self, task: &TopologyTask) {
+        if let TopologyTask::Join(node, _) = task {
             self.retired.remove(node);
         }
     }
 }
 
 #[derive(Clone, Debug)]
-struct Sighting {
-    last: Time,
-    life: u64,
-    disk: u64,
+struct NodeLiveness {
+    last_seen: Time,
+    incarnation: u64,
+    disk_id: u64,
     name: Option<Rc<str>>,
-    site: Site,
+    site: FailureDomain,
 }
 
 #[derive(Clone, Debug)]
 pub struct Controller {
     config: Rc<ControllerConfig>,
-    ledger: Ledger,
-    seen: BTreeMap<NodeId, Sighting>,
+    persistent: ControllerState,
+    liveness: BTreeMap<NodeId, NodeLiveness>,
     waiting: BTreeSet<NodeId>,
     /// Blocked tasks and their blockers as last traced, to avoid duplicate events.
-    said_to_wait: Vec<(Task, Vec<NodeId>)>,
+    blocked_tasks: Vec<(TopologyTask, Vec<NodeId>)>,
     /// Caches that no member needs catch-up, to avoid a scan on every heartbeat reply.
     none_behind: bool,
 }
 
 /// Further tasks are dropped while the queue is full.
-const TASKS_MAX: usize = 256;
+const MAX_TASKS: usize = 256;
 
 impl Controller {
     pub fn boot(
         config: &Rc<ControllerConfig>,
-        ledger: Option<&Ledger>,
-        turn: &mut ProcessTurn<'_>,
+        persistent: Option<&ControllerState>,
+        ctx: &mut ProcessContext<'_>,
     ) -> Self {
-        let ledger = ledger.cloned().unwrap_or_else(|| Ledger::first(&config.plan));
+        let persistent =
+            persistent.cloned().unwrap_or_else(|| ControllerState::initial(&config.plan));
         let mut controller = Self {
             config: config.clone(),
-            ledger,
-            seen: BTreeMap::new(),
+            persistent,
+            liveness: BTreeMap::new(),
             waiting: BTreeSet::new(),
-            said_to_wait: Vec::new(),
+            blocked_tasks: Vec::new(),
             none_behind: false,
         };
-        for member in controller.ledger.plan.map.members().to_vec() {
-            controller.sight(member.node, turn.now);
+        for member in controller.persistent.plan.map.members().to_vec() {
+            controller.liveness_mut(member.node, ctx.now);
         }
-        turn.arm(Timer::Heartbeat, config.beat);
-        let under_way = controller.ledger.plan.task.clone();
-        if under_way.is_some() && controller.ledger.plan.step == Step::Streaming {
+        ctx.set_timer(Timer::Heartbeat, config.heartbeat_interval);
+        let interrupted = controller.persistent.plan.task.clone();
+        if interrupted.is_some() && controller.persistent.plan.phase == MigrationPhase::Streaming {
             // Restart the interrupted task under a new epoch.
-            controller.put_back(under_way);
-            controller.idle(turn);
-        } else if controller.ledger.plan.step == Step::Draining {
-            controller.waiting = controller.ledger.plan.everyone().into_iter().collect();
+            controller.requeue(interrupted);
+            controller.abort_task(ctx);
+        } else if controller.persistent.plan.phase == MigrationPhase::Draining {
+            controller.waiting = controller.persistent.plan.all_nodes().into_iter().collect();
         }
         controller
     }
 
-    fn sight(&mut self, node: NodeId, now: Time) -> &mut Sighting {
-        self.seen.entry(node).or_insert_with(|| Sighting {
-            last: now,
-            life: 0,
-            disk: 0,
+    fn liveness_mut(&mut self, node: NodeId, now: Time) -> &mut NodeLiveness {
+        self.liveness.entry(node).or_insert_with(|| NodeLiveness {
+            last_seen: now,
+            incarnation: 0,
+            disk_id: 0,
             name: None,
-            site: Site::default(),
+            site: FailureDomain::default(),
         })
     }
 
     #[must_use]
-    pub fn plan(&self) -> &Plan {
-        &self.ledger.plan
+    pub fn plan(&self) -> &SharedClusterMap {
+        &self.persistent.plan
     }
 
     /// Queued tasks, excluding the running one.
-    pub fn tasks(&self) -> impl Iterator<Item = &Task> {
-        self.ledger.tasks.iter()
+    pub fn tasks(&self) -> impl Iterator<Item = &TopologyTask> {
+        self.persistent.tasks.iter()
     }
 
     /// The nodes last reported as blocking `task`.
     #[must_use]
-    pub fn waits_for(&self, task: &Task) -> Option<&[NodeId]> {
-        let said = self.said_to_wait.iter().find(|(other, _)| other == task)?;
-        Some(&said.1)
+    pub fn blockers_of(&self, task: &TopologyTask) -> Option<&[NodeId]> {
+        let entry = self.blocked_tasks.iter().find(|(other, _)| other == task)?;
+        Some(&entry.1)
     }
 
     /// Nodes that have not completed the current phase.
@@ -156,105 +164,115 @@ impl Controller {
         &self.waiting
     }
 
-    pub fn step(&mut self, input: Input<Process>, turn: &mut ProcessTurn<'_>) {
+    pub fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
         if let Input::Timer(_) = input {
-            turn.arm(Timer::Heartbeat, self.config.beat);
-            self.ask(turn);
+            ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
+            self.send_heartbeats(ctx);
         }
         if !matches!(input, Input::WriteFailed(_)) {
             // No node may learn of a map that a controller crash could roll back.
-            turn.fence();
+            ctx.fence();
         }
         match input {
-            Input::WriteFailed(_) => turn.halt(),
-            Input::Timer(_) => self.beat(turn),
-            Input::Message { from, message } => self.hear(from, message, turn),
+            Input::WriteFailed(_) => ctx.halt(),
+            Input::Timer(_) => self.detect_failures(ctx),
+            Input::Message { from, message } => self.on_message(from, message, ctx),
             Input::Request { id, request } => {
-                turn.reply(id, Reply::Noted);
+                ctx.reply(id, Reply::Accepted);
                 let task = match request {
-                    Request::Edit(edit) => Task::Edit(edit),
+                    Request::Edit(edit) => TopologyTask::Edit(edit),
                     Request::Change(task) => {
-                        self.ledger.welcome(&task);
+                        self.persistent.readmit(&task);
                         task
                     }
                     Request::Get(_)
                     | Request::Scan(..)
                     | Request::Put(..)
-                    | Request::Work(_)
+                    | Request::SetWorkload(_)
                     | Request::Leave
                     | Request::Weight(_) => return,
                 };
-                self.take_on(task);
-                self.proceed(turn);
+                self.enqueue(task);
+                self.advance(ctx);
             }
         }
     }
 
-    fn hear(&mut self, from: NodeId, message: Message, turn: &mut ProcessTurn<'_>) {
+    fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
             Message::Hello(hello) => {
-                let Hello { name, weight, site, life, first, disk } = *hello;
-                let sighting = self.sight(from, turn.now);
-                sighting.name = Some(name);
-                sighting.site = site;
+                let Hello { name, weight, site, incarnation, first_boot, disk_id } = *hello;
+                let liveness = self.liveness_mut(from, ctx.now);
+                liveness.name = Some(name);
+                liveness.site = site;
                 // Detect a restart before sending a map that lists the node as serving.
-                self.alive(from, life, first, disk, turn);
-                let known = self.ledger.plan.map.member(from).is_some();
-                if !known && !self.ledger.retired.contains(&from) {
-                    self.take_on(Task::Join(from, weight));
+                self.record_heartbeat(from, incarnation, first_boot, disk_id, ctx);
+                let known = self.persistent.plan.map.member(from).is_some();
+                if !known && !self.persistent.retired.contains(&from) {
+                    self.enqueue(TopologyTask::Join(from, weight));
                 }
                 // A joining node needs the map too: it may hold old keys to offer to their owners.
-                turn.send(from, Message::ClusterMap(self.ledger.plan.clone()));
+                ctx.send(from, Message::ClusterMap(self.persistent.plan.clone()));
             }
-            Message::Order(task) => self.take_on(task),
-            Message::HeartbeatAck { epoch, life, first, disk } => {
-                self.alive(from, life, first, disk, turn);
-                if epoch < self.ledger.plan.epoch {
-                    turn.send(from, Message::ClusterMap(self.ledger.plan.clone()));
+            Message::RequestTask(task) => self.enqueue(task),
+            Message::HeartbeatAck { epoch, incarnation, first_boot, disk_id } => {
+                self.record_heartbeat(from, incarnation, first_boot, disk_id, ctx);
+                if epoch < self.persistent.plan.epoch {
+                    ctx.send(from, Message::ClusterMap(self.persistent.plan.clone()));
                 }
             }
-            Message::AskPlan => turn.send(from, Message::ClusterMap(self.ledger.plan.clone())),
-            Message::Streamed { epoch } => self.report(from, epoch, Step::Streaming, turn),
-            Message::Drained { epoch } => self.report(from, epoch, Step::Draining, turn),
+            Message::GetClusterMap => {
+                ctx.send(from, Message::ClusterMap(self.persistent.plan.clone()))
+            }
+            Message::Streamed { epoch } => {
+                self.on_phase_done(from, epoch, MigrationPhase::Streaming, ctx)
+            }
+            Message::Drained { epoch } => {
+                self.on_phase_done(from, epoch, MigrationPhase::Draining, ctx)
+            }
             _ => {}
         }
-        self.proceed(turn);
+        self.advance(ctx);
     }
 
-    fn take_on(&mut self, task: Task) {
-        let plan = &self.ledger.plan;
-        let needless = match &task {
-            Task::Join(node, _) => plan.map.member(*node).is_some() && !self.ledger.goes(*node),
-            Task::Leave(node) | Task::Replace(node) => plan.map.member(*node).is_none(),
-            Task::Weight(node, weight) => {
+    fn enqueue(&mut self, task: TopologyTask) {
+        let plan = &self.persistent.plan;
+        let redundant = match &task {
+            TopologyTask::Join(node, _) => {
+                plan.map.member(*node).is_some() && !self.persistent.is_leaving_or_retired(*node)
+            }
+            TopologyTask::Leave(node) | TopologyTask::Replace(node) => {
+                plan.map.member(*node).is_none()
+            }
+            TopologyTask::Weight(node, weight) => {
                 plan.map.member(*node).is_none_or(|member| member.weight == *weight)
             }
-            Task::Edit(edit) => plan.map.edited(edit).is_none(),
-            Task::Repair => false,
+            TopologyTask::Edit(edit) => plan.map.edited(edit).is_none(),
+            TopologyTask::Repair => false,
         };
-        let known = plan.task.as_ref() == Some(&task) || self.ledger.tasks.contains(&task);
-        if !needless && !known && self.ledger.tasks.len() < TASKS_MAX {
-            self.ledger.tasks.push_back(task);
+        let known = plan.task.as_ref() == Some(&task) || self.persistent.tasks.contains(&task);
+        if !redundant && !known && self.persistent.tasks.len() < MAX_TASKS {
+            self.persistent.tasks.push_back(task);
         }
     }
 
     /// Puts an aborted task at the front of the queue. Repairs are not queued: they take priority
     /// whenever a member is behind.
-    fn put_back(&mut self, task: Option<Task>) {
-        if let Some(task) = task.filter(|task| *task != Task::Repair) {
-            self.ledger.tasks.push_front(task);
+    fn requeue(&mut self, task: Option<TopologyTask>) {
+        if let Some(task) = task.filter(|task| *task != TopologyTask::Repair) {
+            self.persistent.tasks.push_front(task);
         }
     }
 
     /// Heartbeats need no fence, because they carry no map.
-    fn ask(&self, turn: &mut ProcessTurn<'_>) {
-        let plan = &self.ledger.plan;
-        let mut nodes = plan.everyone();
-        for task in &self.ledger.tasks {
+    fn send_heartbeats(&self, ctx: &mut ProcessContext<'_>) {
+        let plan = &self.persistent.plan;
+        let mut nodes = plan.all_nodes();
+        for task in &self.persistent.tasks {
             // Skip joiners whose names a controller crash erased; without heartbeats they resend
             // `Hello`.
-            if let Task::Join(node, _) = task
-                && self.seen.get(node).is_some_and(|sighting| sighting.name.is_some())
+            if let TopologyTask::Join(node, _) = task
+                && self.liveness.get(node).is_some_and(|liveness| liveness.name.is_some())
             {
                 nodes.push(*node);
             }
@@ -262,226 +280,261 @@ impl Controller {
         nodes.sort();
         nodes.dedup();
         for node in nodes {
-            turn.send(node, Message::Heartbeat { epoch: plan.epoch });
+            ctx.send(node, Message::Heartbeat { epoch: plan.epoch });
         }
     }
 
-    fn beat(&mut self, turn: &mut ProcessTurn<'_>) {
-        let plan = self.ledger.plan.clone();
+    fn detect_failures(&mut self, ctx: &mut ProcessContext<'_>) {
+        let plan = self.persistent.plan.clone();
         for member in plan.map.members() {
-            let last = self.sight(member.node, turn.now).last;
-            let silent = turn.now.since(last);
-            if silent > self.config.suspect && member.standing != Standing::Suspected {
-                turn.note(Note::Suspected(member.node));
-                let standing = Standing::Suspected;
-                self.judge(Member { standing, ..member.clone() }, turn);
-            } else if member.standing == Standing::Suspected
+            let last_seen = self.liveness_mut(member.node, ctx.now).last_seen;
+            let silent = ctx.now.since(last_seen);
+            if silent > self.config.suspect_after && member.status != RingMemberStatus::Suspected {
+                ctx.trace(RingEvent::Suspected(member.node));
+                let status = RingMemberStatus::Suspected;
+                self.update_member(Member { status, ..member.clone() }, ctx);
+            } else if member.status == RingMemberStatus::Suspected
                 && plan.map.replicas() > 1
-                && self.config.rebuild.is_some_and(|limit| silent > limit)
+                && self.config.rebuild_after.is_some_and(|limit| silent > limit)
             {
-                self.take_on(Task::Replace(member.node));
+                self.enqueue(TopologyTask::Replace(member.node));
             }
         }
-        if plan.step == Step::Draining {
+        if plan.phase == MigrationPhase::Draining {
             // A node removed from the map is never suspected, so it must not block draining.
-            let silent = |node: &NodeId| self.is_silent(*node, turn.now);
-            let gone: Vec<NodeId> = self.waiting.iter().copied().filter(silent).collect();
-            for node in gone {
+            let silent = |node: &NodeId| self.is_silent(*node, ctx.now);
+            let unresponsive: Vec<NodeId> = self.waiting.iter().copied().filter(silent).collect();
+            for node in unresponsive {
                 self.waiting.remove(&node);
             }
         }
         let joining = match &plan.task {
-            Some(Task::Join(node, _)) if plan.step == Step::Streaming => Some(*node),
+            Some(TopologyTask::Join(node, _)) if plan.phase == MigrationPhase::Streaming => {
+                Some(*node)
+            }
             _ => None,
         };
-        if let Some(node) = joining.filter(|node| self.is_silent(*node, turn.now)) {
+        if let Some(node) = joining.filter(|node| self.is_silent(*node, ctx.now)) {
             if let Some(task) = plan.task.clone() {
-                self.put_back(Some(task.clone()));
-                self.idle(turn);
-                self.say_that_it_waits(task, alloc::vec![node], turn);
+                self.requeue(Some(task.clone()));
+                self.abort_task(ctx);
+                self.report_blocked(task, alloc::vec![node], ctx);
             }
-            self.seen.remove(&node);
+            self.liveness.remove(&node);
         }
-        self.proceed(turn);
+        self.advance(ctx);
     }
 
     fn is_silent(&self, node: NodeId, now: Time) -> bool {
-        self.seen.get(&node).is_none_or(|sighting| now.since(sighting.last) > self.config.suspect)
+        self.liveness
+            .get(&node)
+            .is_none_or(|liveness| now.since(liveness.last_seen) > self.config.suspect_after)
     }
 
-    fn alive(
+    fn record_heartbeat(
         &mut self,
         node: NodeId,
-        life: u64,
-        first: bool,
-        disk: u64,
-        turn: &mut ProcessTurn<'_>,
+        incarnation: u64,
+        first_boot: bool,
+        disk_id: u64,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let sighting = self.sight(node, turn.now);
+        let liveness = self.liveness_mut(node, ctx.now);
         // The map records 0 for a founding incarnation; only this entry has the real ID.
-        let again = sighting.life != 0 && sighting.life != life;
-        (sighting.last, sighting.life, sighting.disk) = (turn.now, life, disk);
-        let plan = self.ledger.plan.clone();
+        let restarted = liveness.incarnation != 0 && liveness.incarnation != incarnation;
+        (liveness.last_seen, liveness.incarnation, liveness.disk_id) =
+            (ctx.now, incarnation, disk_id);
+        let plan = self.persistent.plan.clone();
         let Some(member) = plan.map.member(node).cloned() else {
             let next = plan.next.as_ref().and_then(|next| next.member(node));
-            if next.is_some_and(|member| member.life != life || member.disk != disk) {
+            if next.is_some_and(|member| {
+                member.incarnation != incarnation || member.disk_id != disk_id
+            }) {
                 // The node restarted while joining, possibly with an empty disk.
-                self.put_back(plan.task.clone());
-                self.idle(turn);
+                self.requeue(plan.task.clone());
+                self.abort_task(ctx);
             }
             return;
         };
-        if member.standing == Standing::Suspected {
-            turn.note(Note::Back(node));
-            self.ledger.tasks.retain(|task| *task != Task::Replace(node));
-        } else if member.is_in_life(life, first) && !again && member.disk == disk {
+        if member.status == RingMemberStatus::Suspected {
+            ctx.trace(RingEvent::Recovered(node));
+            self.persistent.tasks.retain(|task| *task != TopologyTask::Replace(node));
+        } else if member.is_incarnation(incarnation, first_boot)
+            && !restarted
+            && member.disk_id == disk_id
+        {
             return;
         }
-        self.judge(Member { standing: Standing::Behind, life, disk, ..member }, turn);
+        self.update_member(
+            Member { status: RingMemberStatus::CatchingUp, incarnation, disk_id, ..member },
+            ctx,
+        );
     }
 
     /// Publishes a member's new status. A task that is still streaming is aborted and requeued.
-    fn judge(&mut self, mut member: Member, turn: &mut ProcessTurn<'_>) {
-        let plan = self.ledger.plan.clone();
+    fn update_member(&mut self, mut member: Member, ctx: &mut ProcessContext<'_>) {
+        let plan = self.persistent.plan.clone();
         let (node, before) = (member.node, plan.map.member(member.node));
-        let mut floor = plan.floor;
-        if before.is_some_and(|before| before.disk != member.disk) {
+        let mut version_floor = plan.version_floor;
+        if before.is_some_and(|before| before.disk_id != member.disk_id) {
             // A replaced or wiped disk lacks everything.
-            member.since = 0;
+            member.synced_until = 0;
         } else if plan.map.serves(node) {
             // Raise the floor so that every write the member misses has a version at or above it.
-            floor = turn.wall.0.max(floor + 1);
-            member.since = floor;
+            version_floor = ctx.wall.0.max(version_floor + 1);
+            member.synced_until = version_floor;
         }
         let mut next = ClusterMap {
             epoch: plan.epoch + 1,
-            map: plan.map.judged(&member),
+            map: plan.map.updated(&member),
             next: None,
-            floor,
+            version_floor,
             ..(*plan).clone()
         };
-        match plan.step {
-            Step::Streaming => {
-                self.put_back(plan.task.clone());
+        match plan.phase {
+            MigrationPhase::Streaming => {
+                self.requeue(plan.task.clone());
                 next.task = None;
-                next.step = Step::Idle;
+                next.phase = MigrationPhase::Idle;
                 self.waiting.clear();
             }
-            Step::Draining => {
+            MigrationPhase::Draining => {
                 // The new map is already active, so stop waiting for this node.
                 self.waiting.remove(&node);
             }
-            Step::Idle | Step::Settled => {
+            MigrationPhase::Idle | MigrationPhase::Settled => {
                 next.task = None;
-                next.step = Step::Idle;
+                next.phase = MigrationPhase::Idle;
             }
         }
-        self.announce(next, turn);
+        self.publish(next, ctx);
     }
 
-    fn idle(&mut self, turn: &mut ProcessTurn<'_>) {
-        let plan = self.ledger.plan.clone();
+    fn abort_task(&mut self, ctx: &mut ProcessContext<'_>) {
+        let plan = self.persistent.plan.clone();
         self.waiting.clear();
         let epoch = plan.epoch + 1;
-        let next =
-            ClusterMap { epoch, next: None, task: None, step: Step::Idle, ..(*plan).clone() };
-        self.announce(next, turn);
+        let next = ClusterMap {
+            epoch,
+            next: None,
+            task: None,
+            phase: MigrationPhase::Idle,
+            ..(*plan).clone()
+        };
+        self.publish(next, ctx);
     }
 
-    fn announce(&mut self, plan: ClusterMap, turn: &mut ProcessTurn<'_>) {
-        let mut nodes = plan.everyone();
-        nodes.extend(self.ledger.plan.everyone());
+    fn publish(&mut self, plan: ClusterMap, ctx: &mut ProcessContext<'_>) {
+        let mut nodes = plan.all_nodes();
+        nodes.extend(self.persistent.plan.all_nodes());
         nodes.sort();
         nodes.dedup();
-        (self.ledger.plan, self.none_behind) = (Plan::new(plan), false);
-        turn.save(Write::ClusterMap(Rc::new(self.ledger.clone())));
+        (self.persistent.plan, self.none_behind) = (SharedClusterMap::new(plan), false);
+        ctx.persist(Write::ClusterMap(Rc::new(self.persistent.clone())));
         for node in nodes {
-            turn.send(node, Message::ClusterMap(self.ledger.plan.clone()));
+            ctx.send(node, Message::ClusterMap(self.persistent.plan.clone()));
         }
     }
 
-    fn report(&mut self, from: NodeId, epoch: u32, step: Step, _turn: &mut ProcessTurn<'_>) {
-        if epoch == self.ledger.plan.epoch && step == self.ledger.plan.step {
+    fn on_phase_done(
+        &mut self,
+        from: NodeId,
+        epoch: u32,
+        phase: MigrationPhase,
+        _turn: &mut ProcessContext<'_>,
+    ) {
+        if epoch == self.persistent.plan.epoch && phase == self.persistent.plan.phase {
             self.waiting.remove(&from);
         }
     }
 
     /// Moves to the next phase or task if possible.
-    fn proceed(&mut self, turn: &mut ProcessTurn<'_>) {
-        let plan = self.ledger.plan.clone();
-        match plan.step {
-            Step::Streaming if self.waiting.is_empty() => {
+    fn advance(&mut self, ctx: &mut ProcessContext<'_>) {
+        let plan = self.persistent.plan.clone();
+        match plan.phase {
+            MigrationPhase::Streaming if self.waiting.is_empty() => {
                 let map = plan.next.clone().unwrap_or_else(|| plan.map.clone());
-                self.waiting = self.answering(&plan, turn.now);
-                self.announce(
+                self.waiting = self.responsive_nodes(&plan, ctx.now);
+                self.publish(
                     ClusterMap {
                         epoch: plan.epoch + 1,
                         map,
                         next: None,
-                        step: Step::Draining,
+                        phase: MigrationPhase::Draining,
                         ..(*plan).clone()
                     },
-                    turn,
+                    ctx,
                 );
             }
-            Step::Draining if self.waiting.is_empty() => {
+            MigrationPhase::Draining if self.waiting.is_empty() => {
                 if let Some(task) = &plan.task {
-                    if let Task::Leave(node) = task {
-                        self.ledger.retired.insert(*node);
+                    if let TopologyTask::Leave(node) = task {
+                        self.persistent.retired.insert(*node);
                     }
-                    turn.note(Note::Done(task.clone()));
+                    ctx.trace(RingEvent::TaskCompleted(task.clone()));
                 }
-                self.announce(
-                    ClusterMap { epoch: plan.epoch + 1, step: Step::Settled, ..(*plan).clone() },
-                    turn,
+                self.publish(
+                    ClusterMap {
+                        epoch: plan.epoch + 1,
+                        phase: MigrationPhase::Settled,
+                        ..(*plan).clone()
+                    },
+                    ctx,
                 );
             }
-            Step::Idle | Step::Settled => self.begin(&plan, turn),
-            Step::Streaming | Step::Draining => {}
+            MigrationPhase::Idle | MigrationPhase::Settled => self.start_next_task(&plan, ctx),
+            MigrationPhase::Streaming | MigrationPhase::Draining => {}
         }
     }
 
-    fn answering(&self, plan: &ClusterMap, now: Time) -> BTreeSet<NodeId> {
-        plan.everyone().into_iter().filter(|node| !self.is_silent(*node, now)).collect()
+    fn responsive_nodes(&self, plan: &ClusterMap, now: Time) -> BTreeSet<NodeId> {
+        plan.all_nodes().into_iter().filter(|node| !self.is_silent(*node, now)).collect()
     }
 
     /// Members queued for replacement.
     fn lost(&self) -> Vec<NodeId> {
-        let lost = |task: &Task| match task {
-            Task::Replace(node) => Some(*node),
+        let lost = |task: &TopologyTask| match task {
+            TopologyTask::Replace(node) => Some(*node),
             _ => None,
         };
-        self.ledger.tasks.iter().filter_map(lost).collect()
+        self.persistent.tasks.iter().filter_map(lost).collect()
     }
 
-    fn say_that_it_waits(&mut self, task: Task, whom: Vec<NodeId>, turn: &mut ProcessTurn<'_>) {
-        let said = (task, whom);
-        if !self.said_to_wait.contains(&said) {
-            let (task, whom) = (Box::new(said.0.clone()), Rc::from(said.1.as_slice()));
-            turn.note(Note::Waits { task, whom });
-            self.said_to_wait.retain(|(task, _)| *task != said.0);
-            self.said_to_wait.push(said);
+    fn report_blocked(
+        &mut self,
+        task: TopologyTask,
+        blockers: Vec<NodeId>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let entry = (task, blockers);
+        if !self.blocked_tasks.contains(&entry) {
+            let (task, blockers) = (Box::new(entry.0.clone()), Rc::from(entry.1.as_slice()));
+            ctx.trace(RingEvent::TaskBlocked { task, blockers });
+            self.blocked_tasks.retain(|(task, _)| *task != entry.0);
+            self.blocked_tasks.push(entry);
         }
     }
 
-    fn begin(&mut self, plan: &Plan, turn: &mut ProcessTurn<'_>) {
-        if self.none_behind && self.ledger.tasks.is_empty() {
+    fn start_next_task(&mut self, plan: &SharedClusterMap, ctx: &mut ProcessContext<'_>) {
+        if self.none_behind && self.persistent.tasks.is_empty() {
             return;
         }
-        let returns = ready::returns(&plan.map, &self.lost());
-        self.none_behind = returns.ready.is_empty() && returns.waiting.is_empty();
-        if !returns.waiting.is_empty() {
-            self.say_that_it_waits(Task::Repair, returns.whom, turn);
+        let recovery = readiness::plan_recovery(&plan.map, &self.lost());
+        self.none_behind = recovery.ready.is_empty() && recovery.waiting.is_empty();
+        if !recovery.waiting.is_empty() {
+            self.report_blocked(TopologyTask::Repair, recovery.blockers, ctx);
         }
-        let (task, next) = if returns.ready.is_empty() {
-            let Some(found) = self.next_task(plan, turn) else { return };
+        let (task, next) = if recovery.ready.is_empty() {
+            let Some(found) = self.next_task(plan, ctx) else { return };
             found
         } else {
-            let serve = |map: Map, node: &NodeId| map.with_standing(*node, Standing::Serving);
-            (Task::Repair, returns.ready.iter().fold(plan.map.clone(), serve))
+            let serve = |map: OwnershipMap, node: &NodeId| {
+                map.with_status(*node, RingMemberStatus::Serving)
+            };
+            (TopologyTask::Repair, recovery.ready.iter().fold(plan.map.clone(), serve))
         };
         // Every serving node must report, even with nothing to stream. A timeout aborts the task.
-        let serve = |map: &Map| -> Vec<NodeId> {
+        let serve = |map: &OwnershipMap| -> Vec<NodeId> {
             map.members()
                 .iter()
                 .map(|member| member.node)
@@ -494,69 +547,84 @@ impl Controller {
             map: plan.map.clone(),
             next: Some(next),
             task: Some(task.clone()),
-            step: Step::Streaming,
-            floor: plan.floor,
+            phase: MigrationPhase::Streaming,
+            version_floor: plan.version_floor,
         };
-        self.said_to_wait.retain(|(other, _)| *other != task);
-        turn.note(Note::Began(task));
-        self.announce(begun, turn);
+        self.blocked_tasks.retain(|(other, _)| *other != task);
+        ctx.trace(RingEvent::TaskStarted(task));
+        self.publish(begun, ctx);
     }
 
     /// Dequeues the first unblocked task and returns it with its target map.
-    fn next_task(&mut self, plan: &ClusterMap, turn: &mut ProcessTurn<'_>) -> Option<(Task, Map)> {
-        let mut at = 0;
-        while let Some(task) = self.ledger.tasks.get(at).cloned() {
-            let silent = matches!(&task, Task::Join(node, _) if !self.can_join(*node, turn.now));
-            let whom = if silent {
+    fn next_task(
+        &mut self,
+        plan: &ClusterMap,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Option<(TopologyTask, OwnershipMap)> {
+        let mut index = 0;
+        while let Some(task) = self.persistent.tasks.get(index).cloned() {
+            let silent =
+                matches!(&task, TopologyTask::Join(node, _) if !self.can_join(*node, ctx.now));
+            let blockers = if silent {
                 task.node().into_iter().collect()
             } else {
-                let Some((next, lost)) = self.leads_to(&task, &plan.map) else {
+                let Some((next, lost)) = self.target_map(&task, &plan.map) else {
                     // The task is already done or no longer applies.
-                    self.ledger.tasks.remove(at);
+                    self.persistent.tasks.remove(index);
                     continue;
                 };
-                let whom = ready::holds_up(&plan.map, &next, &lost);
-                if whom.is_empty() && !next.members().is_empty() {
-                    self.ledger.tasks.remove(at);
-                    return Some((task, next.with_other_keys()));
+                let blockers = readiness::blocking_nodes(&plan.map, &next, &lost);
+                if blockers.is_empty() && !next.members().is_empty() {
+                    self.persistent.tasks.remove(index);
+                    return Some((task, next.with_sync_points_reset()));
                 }
-                whom
+                blockers
             };
-            self.say_that_it_waits(task, whom, turn);
-            at += 1;
+            self.report_blocked(task, blockers, ctx);
+            index += 1;
         }
         None
     }
 
     fn can_join(&self, node: NodeId, now: Time) -> bool {
-        let known = self.seen.get(&node).is_some_and(|sighting| sighting.name.is_some());
+        let known = self.liveness.get(&node).is_some_and(|liveness| liveness.name.is_some());
         known && !self.is_silent(node, now)
     }
 
     /// The map after `task` and the nodes that it declares lost; `None` if it does not apply.
-    fn leads_to(&self, task: &Task, map: &Map) -> Option<(Map, Vec<NodeId>)> {
+    fn target_map(
+        &self,
+        task: &TopologyTask,
+        map: &OwnershipMap,
+    ) -> Option<(OwnershipMap, Vec<NodeId>)> {
         let next = match task {
-            Task::Join(node, weight) => {
-                let Sighting { life, disk, name, site, .. } = self.seen.get(node)?.clone();
+            TopologyTask::Join(node, weight) => {
+                let NodeLiveness { incarnation, disk_id, name, site, .. } =
+                    self.liveness.get(node)?.clone();
                 let founding = Member::founding(*node, name?, *weight, site);
-                map.with(Member { life, disk, ..founding })
+                map.with_member(Member { incarnation, disk_id, ..founding })
             }
-            Task::Weight(node, weight) => {
-                map.with(Member { weight: *weight, ..map.member(*node)?.clone() })
+            TopologyTask::Weight(node, weight) => {
+                map.with_member(Member { weight: *weight, ..map.member(*node)?.clone() })
             }
-            Task::Leave(node) => map.member(*node).map(|member| map.without(member.node))?,
-            Task::Replace(node) => {
-                let next = map.member(*node).map(|member| map.without(member.node))?;
-                let one = alloc::vec![*node];
-                if ready::holds_up(map, &next, &one).is_empty() {
-                    return Some((next, one));
+            TopologyTask::Leave(node) => {
+                map.member(*node).map(|member| map.without_member(member.node))?
+            }
+            TopologyTask::Replace(node) => {
+                let next = map.member(*node).map(|member| map.without_member(member.node))?;
+                let target = alloc::vec![*node];
+                if readiness::blocking_nodes(map, &next, &target).is_empty() {
+                    return Some((next, target));
                 }
                 // Some keys may be owned only by lost nodes, so remove these together.
                 let lost = self.lost();
-                return Some((lost.iter().fold(map.clone(), |map, node| map.without(*node)), lost));
+                return Some((
+                    lost.iter().fold(map.clone(), |map, node| map.without_member(*node)),
+                    lost,
+                ));
             }
-            Task::Edit(edit) => map.edited(edit)?,
-            Task::Repair => return None,
+            TopologyTask::Edit(edit) => map.edited(edit)?,
+            TopologyTask::Repair => return None,
         };
         Some((next, Vec::new()))
     }

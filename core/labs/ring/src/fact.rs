@@ -1,63 +1,70 @@
 //! Builds view models from the state of a ring cluster.
 
-use super::build::Built;
+use super::build::RingCluster;
+use super::display::task_text;
 use super::machine::{Config, Durable};
-use super::map::Edit;
-use super::tell::task_text;
-use super::{ClusterMap, Process, Standing, Step, Task};
+use super::map::TableEdit;
+use super::{ClusterMap, MigrationPhase, Process, RingMemberStatus, TopologyTask};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::number::many;
+use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
-use shardlab_placement::Placed;
-use shardlab_runtime::lab::{MapFact, MemberFact, Site, Standing as Seen, StreamFact, Wish};
+use shardlab_placement::PlacementMap;
+use shardlab_runtime::lab::{
+    ClusterView, CommandGoal, MemberStatus, MemberView, PlacementView, StreamView,
+};
 
 /// Describes the topology change in progress according to `plan`.
 #[must_use]
-pub fn thinks(plan: &ClusterMap, nodes: &NodeTable) -> String {
-    match (plan.step, &plan.task) {
-        (Step::Streaming | Step::Draining, Some(task)) => task_text(task, nodes),
+pub fn activity(plan: &ClusterMap, nodes: &NodeTable) -> String {
+    match (plan.phase, &plan.task) {
+        (MigrationPhase::Streaming | MigrationPhase::Draining, Some(task)) => {
+            task_text(task, nodes)
+        }
         _ => String::from("steady"),
     }
 }
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
+pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
     let mut lines = Vec::new();
     match process {
         Process::Storage(storage) => {
             let plan = storage.plan();
             lines.push(line("Goes by", format!("plan {}", plan.epoch)));
-            lines.push(line("Thinks", thinks(plan, nodes)));
-            lines.push(line("Holds", many(storage.keys(), "key")));
-            lines.push(line("Open writes", storage.open_writes().to_string()));
+            lines.push(line("Thinks", activity(plan, nodes)));
+            lines.push(line("Holds", pluralize(storage.key_count(), "key")));
+            lines.push(line("Open writes", storage.pending_writes().to_string()));
             for progress in storage.progress() {
                 let to = nodes.name(progress.to);
-                let text =
-                    format!("{} arrived, {} to go", many(progress.keys, "key"), progress.left);
+                let text = format!(
+                    "{} arrived, {} to go",
+                    pluralize(progress.keys, "key"),
+                    progress.remaining
+                );
                 lines.push((format!("Streams to {to}"), text));
             }
         }
         Process::Controller(controller) => {
             let plan = controller.plan();
             lines.push(line("Plan", plan.epoch.to_string()));
-            lines.push(line("Doing", thinks(plan, nodes)));
-            let names = |some: &mut dyn Iterator<Item = NodeId>| {
-                let names: Vec<String> = some.map(|node| nodes.name(node)).collect();
+            lines.push(line("Doing", activity(plan, nodes)));
+            let names = |ids: &mut dyn Iterator<Item = NodeId>| {
+                let names: Vec<String> = ids.map(|node| nodes.name(node)).collect();
                 if names.is_empty() { String::from("nobody") } else { names.join(", ") }
             };
             lines.push(line("Waits for", names(&mut controller.waiting().iter().copied())));
             let suspects = plan.map.members().iter();
-            let suspects = suspects.filter(|m| m.standing == Standing::Suspected);
+            let suspects = suspects.filter(|m| m.status == RingMemberStatus::Suspected);
             lines.push(line("Has given up", names(&mut suspects.map(|member| member.node))));
-            let next = controller.tasks().map(|task| match controller.waits_for(task) {
-                Some(whom) => {
-                    let whom = names(&mut whom.iter().copied());
-                    format!("{} (waits for {whom})", task_text(task, nodes))
+            let next = controller.tasks().map(|task| match controller.blockers_of(task) {
+                Some(blockers) => {
+                    let blockers = names(&mut blockers.iter().copied());
+                    format!("{} (waits for {blockers})", task_text(task, nodes))
                 }
                 None => task_text(task, nodes),
             });
@@ -67,8 +74,8 @@ pub fn rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
             }
         }
         Process::Client(client) => {
-            lines.push(line("Goes by", format!("plan {}", client.reach().plan().epoch)));
-            lines.push(line("Waits for", many(client.open(), "answer")));
+            lines.push(line("Goes by", format!("plan {}", client.router().plan().epoch)));
+            lines.push(line("Waits for", pluralize(client.pending_count(), "answer")));
         }
     }
     lines
@@ -76,170 +83,189 @@ pub fn rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)> {
 
 /// Summarizes the disk of a node that is down.
 #[must_use]
-pub fn on_disk(_: &Config, durable: &Durable) -> Option<String> {
-    Some(many(durable.disk.shelf.len(), "key"))
+pub fn disk_summary(_: &Config, durable: &Durable) -> Option<String> {
+    Some(pluralize(durable.disk.items.len(), "key"))
 }
 
 /// The controller's map, read from its disk if it is down.
 #[must_use]
-pub fn plan<'w>(site: Site<'w, Process>, built: &'w Built) -> Option<&'w ClusterMap> {
-    if let Some(Process::Controller(controller)) = site.machine(built.controller) {
+pub fn current_plan<'w>(
+    cluster: ClusterView<'w, Process>,
+    state: &'w RingCluster,
+) -> Option<&'w ClusterMap> {
+    if let Some(Process::Controller(controller)) = cluster.machine(state.controller) {
         return Some(controller.plan());
     }
-    let ledger = site.durable(built.controller)?.ledger.as_ref();
-    Some(ledger.map_or(&*built.plan, |ledger| &*ledger.plan))
+    let persistent = cluster.durable(state.controller)?.controller_state.as_ref();
+    Some(persistent.map_or(&*state.plan, |persistent| &*persistent.plan))
 }
 
 #[must_use]
-pub fn map(site: Site<'_, Process>, built: &Built) -> Option<MapFact> {
-    let plan = plan(site, built)?;
-    let busy = plan.task.is_some() && matches!(plan.step, Step::Streaming | Step::Draining);
-    Some(MapFact {
+pub fn placement_view(
+    cluster: ClusterView<'_, Process>,
+    state: &RingCluster,
+) -> Option<PlacementView> {
+    let plan = current_plan(cluster, state)?;
+    let busy = plan.task.is_some()
+        && matches!(plan.phase, MigrationPhase::Streaming | MigrationPhase::Draining);
+    Some(PlacementView {
         epoch: plan.epoch,
-        doing: busy.then(|| thinks(plan, site.table())),
+        activity: busy.then(|| activity(plan, cluster.node_table())),
         // Show a joining node's tokens while it is still streaming.
         points: plan.next.as_ref().unwrap_or(&plan.map).points().to_vec(),
-        pieces: pieces(plan.map.placed()),
+        slot_runs: segments(plan.map.placement()),
         members: members(plan),
-        streams: streams(site),
+        streams: streams(cluster),
     })
 }
 
 /// Why a command has not taken effect; `None` if it has.
 #[must_use]
-pub fn waits(site: Site<'_, Process>, built: &Built, wish: &Wish) -> Option<String> {
-    let plan = plan(site, built)?;
-    let is_open = match wish {
-        Wish::Join(node) => plan.map.member(*node).is_none(),
-        Wish::Leave(node) => plan.map.member(*node).is_some(),
-        Wish::Weight(node, weight) => {
+pub fn pending_reason(
+    cluster: ClusterView<'_, Process>,
+    state: &RingCluster,
+    goal: &CommandGoal,
+) -> Option<String> {
+    let plan = current_plan(cluster, state)?;
+    let is_pending = match goal {
+        CommandGoal::Join(node) => plan.map.member(*node).is_none(),
+        CommandGoal::Leave(node) => plan.map.member(*node).is_some(),
+        CommandGoal::Weight(node, weight) => {
             plan.map.member(*node).is_some_and(|member| member.weight != *weight)
         }
-        Wish::Split(_) | Wish::Merge(_) | Wish::Move(..) => {
-            edit(wish).is_some_and(|edit| plan.map.edited(&edit).is_some())
+        CommandGoal::Split(_) | CommandGoal::Merge(_) | CommandGoal::Move(..) => {
+            goal_edit(goal).is_some_and(|edit| plan.map.edited(&edit).is_some())
         }
-        Wish::Own(_) => false,
+        CommandGoal::Lab(_) => false,
     };
-    if !is_open {
+    if !is_pending {
         return None;
     }
-    let is_it = |task: &Task| match (task, wish) {
-        (Task::Join(node, _), Wish::Join(other)) | (Task::Leave(node), Wish::Leave(other)) => {
-            node == other
-        }
-        (Task::Weight(node, weight), Wish::Weight(other, wanted)) => {
+    let matches_goal = |task: &TopologyTask| match (task, goal) {
+        (TopologyTask::Join(node, _), CommandGoal::Join(other))
+        | (TopologyTask::Leave(node), CommandGoal::Leave(other)) => node == other,
+        (TopologyTask::Weight(node, weight), CommandGoal::Weight(other, wanted)) => {
             (node, weight) == (other, wanted)
         }
-        (Task::Edit(one), _) => edit(wish).as_ref() == Some(one),
+        (TopologyTask::Edit(one), _) => goal_edit(goal).as_ref() == Some(one),
         _ => false,
     };
-    let Some(Process::Controller(controller)) = site.machine(built.controller) else {
+    let Some(Process::Controller(controller)) = cluster.machine(state.controller) else {
         return Some(String::from("the controller is off"));
     };
-    if plan.task.as_ref().is_some_and(is_it) {
+    if plan.task.as_ref().is_some_and(matches_goal) {
         return Some(String::from("it is under way"));
     }
-    let Some(task) = controller.tasks().find(|task| is_it(task)) else {
+    let Some(task) = controller.tasks().find(|task| matches_goal(task)) else {
         // A later edit may have undone this one, whereas membership changes persist.
-        return edit(wish).is_none().then(|| String::from("the controller does not know of it"));
+        return goal_edit(goal)
+            .is_none()
+            .then(|| String::from("the controller does not know of it"));
     };
-    if matches!(task, Task::Leave(_)) && plan.map.members().len() == 1 {
+    if matches!(task, TopologyTask::Leave(_)) && plan.map.members().len() == 1 {
         return Some(String::from("nobody would be left to hold the keys"));
     }
-    let whom = controller.waits_for(task).unwrap_or_default();
-    let whom: Vec<String> = whom.iter().map(|node| site.table().name(*node)).collect();
-    Some(match whom.is_empty() {
+    let blockers = controller.blockers_of(task).unwrap_or_default();
+    let blockers: Vec<String> =
+        blockers.iter().map(|node| cluster.node_table().name(*node)).collect();
+    Some(match blockers.is_empty() {
         true => String::from("it waits for its turn"),
-        false => format!("it waits for {}", whom.join(", ")),
+        false => format!("it waits for {}", blockers.join(", ")),
     })
 }
 
-fn edit(wish: &Wish) -> Option<Edit> {
-    Some(match wish {
-        Wish::Split(key) => Edit::Split(key.clone()),
-        Wish::Merge(key) => Edit::Merge(key.clone()),
-        Wish::Move(key, node) => Edit::Give(key.clone(), *node),
-        Wish::Join(_) | Wish::Leave(_) | Wish::Weight(..) | Wish::Own(_) => return None,
+fn goal_edit(goal: &CommandGoal) -> Option<TableEdit> {
+    Some(match goal {
+        CommandGoal::Split(key) => TableEdit::Split(key.clone()),
+        CommandGoal::Merge(key) => TableEdit::Merge(key.clone()),
+        CommandGoal::Move(key, node) => TableEdit::Assign(key.clone(), *node),
+        CommandGoal::Join(_)
+        | CommandGoal::Leave(_)
+        | CommandGoal::Weight(..)
+        | CommandGoal::Lab(_) => return None,
     })
 }
 
 /// Current members, plus the joining node if any.
-fn members(plan: &ClusterMap) -> BTreeMap<NodeId, MemberFact> {
+fn members(plan: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
     let nodes: Vec<NodeId> = plan.map.members().iter().map(|member| member.node).collect();
     // Computes all shares in one pass over the ring.
-    let shares = plan.map.placed().shares(&nodes);
+    let shares = plan.map.placement().shares(&nodes);
     let mut members = BTreeMap::new();
     for (member, share) in plan.map.members().iter().zip(shares) {
-        let standing = standing(plan, member.node);
+        let status = member_status(plan, member.node);
         let (may_leave, weight) = (true, member.weight);
-        members.insert(member.node, MemberFact { standing, may_leave, weight, share });
+        members.insert(member.node, MemberView { status, may_leave, weight, share });
     }
-    if let Some(Task::Join(joining, _)) = &plan.task
+    if let Some(TopologyTask::Join(joining, _)) = &plan.task
         && !members.contains_key(joining)
     {
-        let standing = standing(plan, *joining);
-        let member = MemberFact { standing, may_leave: false, weight: 100, share: 0 };
+        let status = member_status(plan, *joining);
+        let member = MemberView { status, may_leave: false, weight: 100, share: 0 };
         members.insert(*joining, member);
     }
     members
 }
 
-fn standing(plan: &ClusterMap, node: NodeId) -> Seen {
-    match (plan.step, &plan.task) {
-        (Step::Streaming, Some(Task::Join(joining, _))) if *joining == node => Seen::Joining,
-        (Step::Streaming | Step::Draining, Some(Task::Leave(leaving))) if *leaving == node => {
-            Seen::Leaving
+fn member_status(plan: &ClusterMap, node: NodeId) -> MemberStatus {
+    match (plan.phase, &plan.task) {
+        (MigrationPhase::Streaming, Some(TopologyTask::Join(joining, _))) if *joining == node => {
+            MemberStatus::Joining
         }
-        _ => match plan.map.member(node).map(|member| member.standing) {
-            Some(Standing::Serving) => Seen::Serving,
-            Some(Standing::Behind) => Seen::Behind,
-            Some(Standing::Suspected) => Seen::Suspected,
-            None => Seen::Outside,
+        (
+            MigrationPhase::Streaming | MigrationPhase::Draining,
+            Some(TopologyTask::Leave(leaving)),
+        ) if *leaving == node => MemberStatus::Leaving,
+        _ => match plan.map.member(node).map(|member| member.status) {
+            Some(RingMemberStatus::Serving) => MemberStatus::Serving,
+            Some(RingMemberStatus::CatchingUp) => MemberStatus::Behind,
+            Some(RingMemberStatus::Suspected) => MemberStatus::Suspected,
+            None => MemberStatus::NonMember,
         },
     }
 }
 
 /// More segments than this cannot be drawn legibly.
-const PIECES_MAX: usize = 512;
+const MAX_SEGMENTS: usize = 512;
 
 /// Owner and length of each table segment. Adjacent slots with one owner are merged; range
 /// boundaries are preserved.
-fn pieces(placed: &Placed) -> Vec<(NodeId, u32)> {
-    let mut pieces: Vec<(NodeId, u32)> = Vec::new();
-    if let Placed::Range(range) = placed {
-        pieces.extend(range.pieces().iter().map(|piece| (piece.node, 1)));
-    } else if matches!(placed, Placed::Slots(_) | Placed::Layered(_)) {
-        for node in placed.pieces() {
-            match pieces.last_mut() {
+fn segments(placement: &PlacementMap) -> Vec<(NodeId, u32)> {
+    let mut segments: Vec<(NodeId, u32)> = Vec::new();
+    if let PlacementMap::Range(range) = placement {
+        segments.extend(range.partitions().iter().map(|segment| (segment.node, 1)));
+    } else if matches!(placement, PlacementMap::Slots(_) | PlacementMap::Layered(_)) {
+        for node in placement.partition_owners() {
+            match segments.last_mut() {
                 Some((last, count)) if last == node => *count += 1,
-                _ => pieces.push((*node, 1)),
+                _ => segments.push((*node, 1)),
             }
         }
     }
-    if pieces.len() > PIECES_MAX { Vec::new() } else { pieces }
+    if segments.len() > MAX_SEGMENTS { Vec::new() } else { segments }
 }
 
-fn streams(site: Site<'_, Process>) -> Vec<StreamFact> {
+fn streams(cluster: ClusterView<'_, Process>) -> Vec<StreamView> {
     let mut streams = Vec::new();
-    for from in site.nodes() {
-        let Some(Process::Storage(storage)) = site.machine(from) else { continue };
-        let shown = site.clock(from);
+    for from in cluster.nodes() {
+        let Some(Process::Storage(storage)) = cluster.machine(from) else { continue };
+        let now = cluster.clock(from);
         for progress in storage.progress() {
-            let passed = shown.since(progress.began).0.max(1);
-            streams.push(StreamFact {
+            let elapsed = now.since(progress.started_at).0.max(1);
+            streams.push(StreamView {
                 from,
                 to: progress.to,
                 keys: progress.keys,
                 bytes: progress.bytes,
-                left: progress.left,
-                rate: (u128::from(progress.bytes) * 1_000_000 / u128::from(passed)) as u64,
+                remaining: progress.remaining,
+                rate: (u128::from(progress.bytes) * 1_000_000 / u128::from(elapsed)) as u64,
             });
         }
     }
     // Hide finished streams that only await the end of the phase.
     streams.retain(|stream| {
-        stream.left > 0
-            || site.flights(stream.from, stream.to).any(|message| message.kind() == "batch")
+        stream.remaining > 0
+            || cluster.in_flight(stream.from, stream.to).any(|message| message.kind() == "batch")
     });
     streams
 }

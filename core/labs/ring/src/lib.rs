@@ -21,26 +21,28 @@ extern crate alloc;
 
 pub mod bugs;
 pub mod build;
-mod caused;
 pub mod controller;
+pub mod display;
 pub mod fact;
-pub mod law;
+pub mod invariants;
+pub mod keywords;
 pub mod machine;
 pub mod map;
-pub mod measure;
 pub mod message;
-pub mod reach;
-mod ready;
+pub mod metrics;
+mod read_attribution;
+mod readiness;
+pub mod router;
 mod scan;
 pub mod spec;
 pub mod storage;
-pub mod tell;
 pub mod view_model;
-pub mod words;
 
 pub use machine::{Config, Disk, Durable, Process};
-pub use map::{ClusterMap, Edit, Map, Member, Standing, Step, Task};
-pub use message::{Batch, Message, Note, Request, Timer, Write};
+pub use map::{
+    ClusterMap, Member, MigrationPhase, OwnershipMap, RingMemberStatus, TableEdit, TopologyTask,
+};
+pub use message::{Batch, Message, Request, RingEvent, Timer, Write};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -50,24 +52,24 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = RingEvent;
+    type Metrics = metrics::RingMetrics;
+    type Monitor = invariants::DiskFaultMonitor;
+    type Invariant = invariants::NoInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
-        message: tell::message,
+        state: fact::state_rows,
+        disk: fact::disk_summary,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::class,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::marker,
     };
 }

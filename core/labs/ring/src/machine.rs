@@ -3,24 +3,24 @@
 //! A failed disk write halts the process: the disk's state is unknown until the next start reads
 //! it.
 
-use super::controller::{Controller, ControllerConfig, Ledger};
-use super::message::{Batch, Message, Note, Reply, Request, Timer, Write};
-use super::reach::{ByPlan, ClientConfig};
+use super::controller::{Controller, ControllerConfig, ControllerState};
+use super::message::{Batch, Message, Reply, Request, RingEvent, Timer, Write};
+use super::router::{ClientConfig, RingRouter};
 use super::storage::{Storage, StorageConfig};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
-use shardlab_base::machine::{Input, Machine, Turn};
-use shardlab_runtime::client::{Client, Noted};
+use shardlab_base::machine::{Context, Input, Machine};
+use shardlab_runtime::client::{Client, NodeEvent};
 use shardlab_storage::{CowMap, Item};
 
-pub(super) type ProcessTurn<'a> = Turn<'a, Process>;
+pub(super) type ProcessContext<'a> = Context<'a, Process>;
 
 #[derive(Clone, Debug)]
 pub enum Process {
     Storage(Storage),
     Controller(Controller),
-    Client(Client<ByPlan>),
+    Client(Client<RingRouter>),
 }
 
 #[derive(Clone, Debug)]
@@ -33,41 +33,41 @@ pub enum Config {
 /// A storage node's disk.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
-    pub shelf: CowMap<Item>,
+    pub items: CowMap<Item>,
     /// Chosen at random on formatting; 0 if unformatted, `INITIAL_DISK_ID` for a founding member.
-    pub number: u64,
+    pub id: u64,
     /// Whether a node has booted from this disk.
     pub used: bool,
     /// Whether a record fails its checksum.
-    pub damaged: bool,
+    pub corrupted: bool,
 }
 
-pub const GIVEN: u64 = 1;
+pub const INITIAL_DISK_ID: u64 = 1;
 
 /// State that survives a crash.
 #[derive(Clone, Debug, Default)]
 pub struct Durable {
     pub disk: Disk,
-    pub ledger: Option<Rc<Ledger>>,
+    pub controller_state: Option<Rc<ControllerState>>,
 }
 
 impl Disk {
-    fn keep(&mut self, item: &Item) {
-        let known = self.shelf.get(&item.key);
-        if known.is_none_or(|known| known.version < item.version) {
-            self.shelf.put(item.clone());
+    fn put_if_newer(&mut self, item: &Item) {
+        let existing = self.items.get(&item.key);
+        if existing.is_none_or(|existing| existing.version < item.version) {
+            self.items.put(item.clone());
         }
     }
 
     /// Marks the disk as belonging to a founding member.
-    pub fn give(&mut self) {
-        self.number = GIVEN;
+    pub fn provision(&mut self) {
+        self.id = INITIAL_DISK_ID;
     }
 
     /// Fills the disk before the first start.
     pub fn load(&mut self, batch: &Batch) {
-        self.give();
-        self.shelf.load(batch.items.iter().cloned(), |old, new| old.version < new.version);
+        self.provision();
+        self.items.load(batch.items.iter().cloned(), |old, new| old.version < new.version);
     }
 }
 
@@ -79,77 +79,79 @@ impl Machine for Process {
     type Timer = Timer;
     type Request = Request;
     type Reply = Reply;
-    type Note = Noted<Note>;
+    type TraceEvent = NodeEvent<RingEvent>;
 
-    fn boot(config: &Config, durable: &Durable, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Config, durable: &Durable, ctx: &mut Context<'_, Self>) -> Self {
         match config {
-            Config::Storage(config) => Self::Storage(Storage::boot(config, &durable.disk, turn)),
+            Config::Storage(config) => Self::Storage(Storage::boot(config, &durable.disk, ctx)),
             Config::Controller(config) => {
-                Self::Controller(Controller::boot(config, durable.ledger.as_deref(), turn))
+                Self::Controller(Controller::boot(config, durable.controller_state.as_deref(), ctx))
             }
-            Config::Client(config) => Self::Client(Client::boot(config, turn)),
+            Config::Client(config) => Self::Client(Client::boot(config, ctx)),
         }
     }
 
-    fn settle(durable: &mut Durable, write: Write) {
+    fn apply_write(durable: &mut Durable, write: Write) {
         match write {
-            Write::Format(number) => {
-                durable.disk.number = number;
-                (durable.disk.used, durable.disk.damaged) = (true, false);
+            Write::Format(id) => {
+                durable.disk.id = id;
+                (durable.disk.used, durable.disk.corrupted) = (true, false);
             }
-            Write::Item(item) => durable.disk.keep(&item),
+            Write::Item(item) => durable.disk.put_if_newer(&item),
             Write::Batch(batch) => {
                 for item in &batch.items {
-                    durable.disk.keep(item);
+                    durable.disk.put_if_newer(item);
                 }
             }
             Write::Drop(keys) => {
                 for key in keys.iter() {
-                    durable.disk.shelf.take(key);
+                    durable.disk.items.remove(key);
                 }
             }
-            Write::ClusterMap(ledger) => durable.ledger = Some(ledger),
+            Write::ClusterMap(controller_state) => {
+                durable.controller_state = Some(controller_state)
+            }
         }
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match self {
-            Self::Storage(storage) => storage.step(turn.id, input, turn),
-            Self::Controller(controller) => controller.step(input, turn),
-            Self::Client(client) => client.step(input, turn),
+            Self::Storage(storage) => storage.step(ctx.id, input, ctx),
+            Self::Controller(controller) => controller.step(input, ctx),
+            Self::Client(client) => client.step(input, ctx),
         }
     }
 
-    fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
+    fn tear_write(write: Write, rng: &mut Rng) -> Option<Write> {
         match write {
             // A torn batch keeps a prefix. Single items are checksummed and therefore atomic.
             Write::Batch(batch) => {
-                let kept = rng.below(batch.items.len() as u64) as usize;
-                let items = batch.items[..kept].to_vec();
-                (kept > 0).then(|| Write::Batch(Rc::new(Batch::new(batch.from, items))))
+                let prefix_len = rng.below(batch.items.len() as u64) as usize;
+                let items = batch.items[..prefix_len].to_vec();
+                (prefix_len > 0).then(|| Write::Batch(Rc::new(Batch::new(batch.from, items))))
             }
             Write::Drop(keys) => {
-                let kept = rng.below(keys.len() as u64) as usize;
-                Some(Write::Drop(Rc::new(keys[..kept].to_vec())))
+                let prefix_len = rng.below(keys.len() as u64) as usize;
+                Some(Write::Drop(Rc::new(keys[..prefix_len].to_vec())))
             }
             Write::Format(_) | Write::Item(_) | Write::ClusterMap(_) => None,
         }
     }
 
     fn corrupt(durable: &mut Durable, rng: &mut Rng) -> bool {
-        let items: Vec<&Item> = durable.disk.shelf.iter().collect();
+        let items: Vec<&Item> = durable.disk.items.iter().collect();
         if items.is_empty() {
             return false;
         }
         // A corrupt record fails its checksum at the next start and is treated as absent.
         let key = items[rng.below(items.len() as u64) as usize].key.clone();
-        durable.disk.shelf.take(&key);
-        durable.disk.damaged = true;
+        durable.disk.items.remove(&key);
+        durable.disk.corrupted = true;
         true
     }
 
     fn disk_bytes(durable: &Durable) -> u64 {
-        durable.disk.shelf.iter().map(Item::bytes).sum()
+        durable.disk.items.iter().map(Item::bytes).sum()
     }
 
     fn message_bytes(message: &Message) -> u64 {

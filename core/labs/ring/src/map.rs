@@ -5,17 +5,17 @@ use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
-use shardlab_base::hash::{Fold, Published};
-use shardlab_placement::site::{Site, spread};
-use shardlab_placement::{Owners, Place, Placed, Placement, Spot, Strategy};
+use shardlab_base::hash::{Prehashed, StableHasher};
+use shardlab_placement::failure_domain::{FailureDomain, spread_replicas};
+use shardlab_placement::{HashedKey, NodeSpec, Owners, Placement, PlacementMap, Strategy};
 use shardlab_storage::Key;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
-pub enum Standing {
+pub enum RingMemberStatus {
     Serving = 0,
     /// Reachable again, but missing writes.
-    Behind = 1,
+    CatchingUp = 1,
     /// Not responding to heartbeats.
     Suspected = 2,
 }
@@ -27,91 +27,100 @@ pub struct Member {
     pub name: Rc<str>,
     /// In hundredths.
     pub weight: u32,
-    pub site: Site,
-    pub standing: Standing,
+    pub site: FailureDomain,
+    pub status: RingMemberStatus,
     /// The incarnation to which `status` applies, so that a restarted node ignores it; 0 for a
     /// founding member's first boot.
-    pub life: u64,
+    pub incarnation: u64,
     /// Changes when the disk is replaced or wiped.
-    pub disk: u64,
+    pub disk_id: u64,
     /// While not serving, the member has all writes to its keys acknowledged before this time. Zero
     /// if it lost its disk or may have gained keys since.
-    pub since: u64,
+    pub synced_until: u64,
 }
 
 impl Member {
     /// A serving member with its initial disk.
     #[must_use]
-    pub fn founding(node: NodeId, name: Rc<str>, weight: u32, site: Site) -> Self {
-        let standing = Standing::Serving;
-        Self { node, name, weight, site, standing, life: 0, disk: super::machine::GIVEN, since: 0 }
+    pub fn founding(node: NodeId, name: Rc<str>, weight: u32, site: FailureDomain) -> Self {
+        let status = RingMemberStatus::Serving;
+        Self {
+            node,
+            name,
+            weight,
+            site,
+            status,
+            incarnation: 0,
+            disk_id: super::machine::INITIAL_DISK_ID,
+            synced_until: 0,
+        }
     }
 
     #[must_use]
-    pub fn is_in_life(&self, life: u64, first: bool) -> bool {
-        self.life == life || first && self.life == 0
+    pub fn is_incarnation(&self, incarnation: u64, first_boot: bool) -> bool {
+        self.incarnation == incarnation || first_boot && self.incarnation == 0
     }
 
     pub(super) fn serves(&self) -> bool {
-        self.standing == Standing::Serving
+        self.status == RingMemberStatus::Serving
     }
 }
 
 /// The members and the key placement derived from them.
 #[derive(Clone, Debug)]
-pub struct Map {
+pub struct OwnershipMap {
     strategy: Rc<Strategy>,
     replicas: usize,
     members: Vec<Member>,
-    placed: Rc<Placed>,
+    placement: Rc<PlacementMap>,
     /// Hash of the change history, since placement can depend on join order.
     lineage: u64,
     /// Whether any member has an explicit rack or region.
-    sited: bool,
+    rack_aware: bool,
 }
 
 #[must_use]
-pub fn spot(key: &Key) -> Spot<'_> {
-    Spot { position: key.position(), key: key.text().as_bytes() }
+pub fn placement_key(key: &Key) -> HashedKey<'_> {
+    HashedKey { position: key.position(), key: key.text().as_bytes() }
 }
 
-fn place(member: &Member) -> Place<'_> {
-    Place { node: member.node, name: &member.name, weight: member.weight }
+fn placement_node(member: &Member) -> NodeSpec<'_> {
+    NodeSpec { node: member.node, name: &member.name, weight: member.weight }
 }
 
-impl Map {
+impl OwnershipMap {
     #[must_use]
     pub fn new(strategy: &Rc<Strategy>, replicas: usize, mut members: Vec<Member>) -> Self {
         members.sort_by_key(|it| it.node);
-        let places: Vec<Place<'_>> = members.iter().map(place).collect();
-        let placed = Rc::new(Placed::of(strategy, &places));
-        let sited = members.iter().any(|member| member.site != Site::default());
-        Self { strategy: strategy.clone(), replicas, members, placed, lineage: 0, sited }
+        let nodes: Vec<NodeSpec<'_>> = members.iter().map(placement_node).collect();
+        let placement = Rc::new(PlacementMap::with_nodes(strategy, &nodes));
+        let rack_aware = members.iter().any(|member| member.site != FailureDomain::default());
+        Self { strategy: strategy.clone(), replicas, members, placement, lineage: 0, rack_aware }
     }
 
     /// Fits a data-dependent strategy to the initial keys.
     #[must_use]
-    pub fn taught<'k>(mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) -> Self {
-        if self.placed.learns() {
-            Rc::make_mut(&mut self.placed).learn(keys);
+    pub fn trained_on<'k>(mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) -> Self {
+        if self.placement.needs_key_sample() {
+            Rc::make_mut(&mut self.placement).fit_to_keys(keys);
         }
         self
     }
 
     /// Changes a member's status without affecting placement.
     #[must_use]
-    pub fn with_standing(&self, node: NodeId, standing: Standing) -> Self {
-        let member = self.member(node).map(|member| Member { standing, ..member.clone() });
-        member.map_or_else(|| self.clone(), |member| self.judged(&member))
+    pub fn with_status(&self, node: NodeId, status: RingMemberStatus) -> Self {
+        let member = self.member(node).map(|member| Member { status, ..member.clone() });
+        member.map_or_else(|| self.clone(), |member| self.updated(&member))
     }
 
     /// Replaces a member's entry without affecting placement.
     #[must_use]
-    pub fn judged(&self, judged: &Member) -> Self {
+    pub fn updated(&self, updated: &Member) -> Self {
         let mut map = self.clone();
         for member in &mut map.members {
-            if member.node == judged.node {
-                *member = judged.clone();
+            if member.node == updated.node {
+                *member = updated.clone();
             }
         }
         map
@@ -120,20 +129,20 @@ impl Map {
     /// Forces a full catch-up of non-serving members. An ownership change streams only to serving
     /// members, so the others may gain keys that they never held.
     #[must_use]
-    pub fn with_other_keys(mut self) -> Self {
+    pub fn with_sync_points_reset(mut self) -> Self {
         for member in self.members.iter_mut().filter(|member| !member.serves()) {
-            member.since = 0;
+            member.synced_until = 0;
         }
         self
     }
 
     /// Adds or replaces a member and updates placement.
     #[must_use]
-    pub fn with(&self, member: Member) -> Self {
+    pub fn with_member(&self, member: Member) -> Self {
         let mut map = self.clone();
-        map.lineage = Fold::of(&(self.lineage, "with", &member));
-        Rc::make_mut(&mut map.placed).join(&place(&member));
-        map.sited |= member.site != Site::default();
+        map.lineage = StableHasher::of(&(self.lineage, "with", &member));
+        Rc::make_mut(&mut map.placement).join(&placement_node(&member));
+        map.rack_aware |= member.site != FailureDomain::default();
         map.members.retain(|other| other.node != member.node);
         let at = map.members.partition_point(|other| other.node < member.node);
         map.members.insert(at, member);
@@ -141,37 +150,37 @@ impl Map {
     }
 
     #[must_use]
-    pub fn without(&self, node: NodeId) -> Self {
+    pub fn without_member(&self, node: NodeId) -> Self {
         let mut map = self.clone();
-        map.lineage = Fold::of(&(self.lineage, "without", node));
-        Rc::make_mut(&mut map.placed).leave(node);
+        map.lineage = StableHasher::of(&(self.lineage, "without", node));
+        Rc::make_mut(&mut map.placement).leave(node);
         map.members.retain(|other| other.node != node);
         map
     }
 
     /// Applies `edit`; `None` if it is invalid or changes nothing.
     #[must_use]
-    pub fn edited(&self, edit: &Edit) -> Option<Self> {
+    pub fn edited(&self, edit: &TableEdit) -> Option<Self> {
         let mut map = self.clone();
-        map.lineage = Fold::of(&(self.lineage, "edited", edit));
-        let placed = Rc::make_mut(&mut map.placed);
-        let done = match (edit, &mut *placed) {
-            (Edit::Split(at), Placed::Range(range)) => {
-                let done = range.split(at.as_bytes());
+        map.lineage = StableHasher::of(&(self.lineage, "edited", edit));
+        let placement = Rc::make_mut(&mut map.placement);
+        let applied = match (edit, &mut *placement) {
+            (TableEdit::Split(at), PlacementMap::Range(range)) => {
+                let applied = range.split(at.as_bytes());
                 // Assign the new range to the node with the fewest ranges.
-                if let Some(node) = range.lightest().filter(|_| done) {
-                    range.give(at.as_bytes(), node);
+                if let Some(node) = range.least_loaded().filter(|_| applied) {
+                    range.assign(at.as_bytes(), node);
                 }
-                done
+                applied
             }
-            (Edit::Merge(at), Placed::Range(range)) => range.merge(at.as_bytes()),
-            (Edit::Give(key, node), placed) => {
+            (TableEdit::Merge(at), PlacementMap::Range(range)) => range.merge(at.as_bytes()),
+            (TableEdit::Assign(key, node), placement) => {
                 let known = self.member(*node).is_some();
-                known && placed.give(key.as_bytes(), *node) && *placed != *self.placed
+                known && placement.assign(key.as_bytes(), *node) && *placement != *self.placement
             }
-            (Edit::Split(_) | Edit::Merge(_), _) => false,
+            (TableEdit::Split(_) | TableEdit::Merge(_), _) => false,
         };
-        done.then_some(map)
+        applied.then_some(map)
     }
 
     #[must_use]
@@ -180,8 +189,8 @@ impl Map {
     }
 
     #[must_use]
-    pub fn placed(&self) -> &Placed {
-        &self.placed
+    pub fn placement(&self) -> &PlacementMap {
+        &self.placement
     }
 
     /// The configured replication factor.
@@ -211,7 +220,7 @@ impl Map {
 
     /// Owners per key, estimated from sample keys. Below `replicas` if too few nodes can own keys.
     #[must_use]
-    pub fn copies(&self) -> usize {
+    pub fn effective_replicas(&self) -> usize {
         let owners = |text| self.owners(&Key::new(text)).len();
         ["a", "b", "c", "d"].map(owners).into_iter().min().unwrap_or(0).max(1)
     }
@@ -219,19 +228,23 @@ impl Map {
     /// All owners in preference order, regardless of status.
     #[must_use]
     pub fn owners(&self, key: &Key) -> Owners {
-        if self.sited && self.replicas > 1 {
+        if self.rack_aware && self.replicas > 1 {
             // Zero-weight nodes hold no replicas.
-            let weighed = self.members.iter().filter(|member| member.weight > 0);
-            let nodes = weighed.map(|member| member.node);
-            return spread(&self.placed, spot(key), self.replicas, nodes, |node| {
-                self.member(node).map(|member| member.site).unwrap_or_default()
-            });
+            let weighted = self.members.iter().filter(|member| member.weight > 0);
+            let nodes = weighted.map(|member| member.node);
+            return spread_replicas(
+                &self.placement,
+                placement_key(key),
+                self.replicas,
+                nodes,
+                |node| self.member(node).map(|member| member.site).unwrap_or_default(),
+            );
         }
-        self.placed.owners(spot(key), self.replicas)
+        self.placement.owners(placement_key(key), self.replicas)
     }
 
     #[must_use]
-    pub fn serving(&self, key: &Key) -> Owners {
+    pub fn serving_owners(&self, key: &Key) -> Owners {
         let mut serving = Owners::NONE;
         for &node in self.owners(key).as_slice() {
             if self.serves(node) {
@@ -243,16 +256,17 @@ impl Map {
 
     /// The first serving owner or, if none serves, the most up-to-date owners that are catching up.
     #[must_use]
-    pub fn sources(&self, key: &Key) -> Owners {
+    pub fn stream_sources(&self, key: &Key) -> Owners {
         let owners = self.owners(key);
         let members = || owners.as_slice().iter().filter_map(|node| self.member(*node));
         if let Some(first) = members().find(|member| member.serves()) {
             return Owners::one(first.node);
         }
-        let there = || members().filter(|member| member.standing == Standing::Behind);
-        let latest = there().map(|member| member.since).max();
+        let catching_up =
+            || members().filter(|member| member.status == RingMemberStatus::CatchingUp);
+        let latest = catching_up().map(|member| member.synced_until).max();
         let mut sources = Owners::NONE;
-        for member in there().filter(|member| Some(member.since) == latest) {
+        for member in catching_up().filter(|member| Some(member.synced_until) == latest) {
             sources.add(member.node);
         }
         sources
@@ -261,13 +275,13 @@ impl Map {
     /// The node's share of the key space as primary, in millionths.
     #[must_use]
     pub fn share(&self, node: NodeId) -> u32 {
-        self.placed.share(node)
+        self.placement.share(node)
     }
 
     /// Ring tokens by position; empty for strategies without a ring.
     #[must_use]
     pub fn points(&self) -> &[(u64, NodeId)] {
-        self.placed.points()
+        self.placement.points()
     }
 
     /// Simulated wire size: the members, plus the table if it cannot be derived from them.
@@ -278,14 +292,14 @@ impl Map {
             | Strategy::Range { .. }
             | Strategy::List { .. }
             | Strategy::Layered { .. }
-            | Strategy::Directory => self.placed.bytes(),
+            | Strategy::Directory => self.placement.memory_bytes(),
             _ => 0,
         };
         32 + 24 * self.members.len() as u64 + table
     }
 }
 
-impl Hash for Map {
+impl Hash for OwnershipMap {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&*self.strategy, self.replicas as u64, &self.members, self.lineage).hash(state);
     }
@@ -293,23 +307,23 @@ impl Hash for Map {
 
 /// A manual change to the partition table, or an automatic range split.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Edit {
+pub enum TableEdit {
     /// Starts a new range at this key.
     Split(Rc<str>),
     /// Merges the range starting at this key into its predecessor.
     Merge(Rc<str>),
     /// Moves the partition containing this key to a node.
-    Give(Rc<str>, NodeId),
+    Assign(Rc<str>, NodeId),
 }
 
-tagged!(Edit {
+tagged!(TableEdit {
     0 Split(a),
     1 Merge(a),
-    2 Give(a, b),
+    2 Assign(a, b),
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Task {
+pub enum TopologyTask {
     /// Adds a node with a weight in hundredths.
     Join(NodeId, u32),
     Leave(NodeId),
@@ -318,10 +332,10 @@ pub enum Task {
     Replace(NodeId),
     /// Brings returning members up to date.
     Repair,
-    Edit(Edit),
+    Edit(TableEdit),
 }
 
-tagged!(Task {
+tagged!(TopologyTask {
     0 Join(a, b),
     1 Leave(a),
     2 Weight(a, b),
@@ -330,7 +344,7 @@ tagged!(Task {
     5 Edit(a),
 });
 
-impl Task {
+impl TopologyTask {
     #[must_use]
     pub fn node(&self) -> Option<NodeId> {
         match self {
@@ -345,7 +359,7 @@ impl Task {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
-pub enum Step {
+pub enum MigrationPhase {
     Idle = 0,
     /// Current owners copy keys to the next owners.
     Streaming = 1,
@@ -356,38 +370,45 @@ pub enum Step {
 }
 
 /// A cluster map that is cheap to clone and hash.
-pub type Plan = Published<ClusterMap>;
+pub type SharedClusterMap = Prehashed<ClusterMap>;
 
 /// The state that the controller publishes.
 #[derive(Clone, Debug, Hash)]
 pub struct ClusterMap {
     /// A greater epoch supersedes a lesser one.
     pub epoch: u32,
-    pub map: Map,
+    pub map: OwnershipMap,
     /// The target map during `Streaming`.
-    pub next: Option<Map>,
-    pub task: Option<Task>,
-    pub step: Step,
+    pub next: Option<OwnershipMap>,
+    pub task: Option<TopologyTask>,
+    pub phase: MigrationPhase,
     /// Lower bound on the timestamps of versions written under this map, regardless of the writer's
     /// clock. Identifies the writes that a suspected member missed.
-    pub floor: u64,
+    pub version_floor: u64,
 }
 
 impl ClusterMap {
     /// The map at epoch 0.
     #[must_use]
     pub fn empty(strategy: &Rc<Strategy>, replicas: usize) -> Self {
-        let map = Map::new(strategy, replicas, Vec::new());
-        Self { epoch: 0, map, next: None, task: None, step: Step::Idle, floor: 0 }
+        let map = OwnershipMap::new(strategy, replicas, Vec::new());
+        Self {
+            epoch: 0,
+            map,
+            next: None,
+            task: None,
+            phase: MigrationPhase::Idle,
+            version_floor: 0,
+        }
     }
 
     /// Nodes that serve `key` in the next map but not in the current one.
     #[must_use]
-    pub fn targets(&self, key: &Key) -> Owners {
+    pub fn stream_targets(&self, key: &Key) -> Owners {
         let mut targets = Owners::NONE;
         if let Some(next) = &self.next {
-            let serving = self.map.serving(key);
-            for &node in next.serving(key).as_slice() {
+            let serving = self.map.serving_owners(key);
+            for &node in next.serving_owners(key).as_slice() {
                 if !serving.contains(node) {
                     targets.add(node);
                 }
@@ -398,11 +419,14 @@ impl ClusterMap {
 
     /// Members of both maps, plus the node that is joining or being removed.
     #[must_use]
-    pub fn everyone(&self) -> Vec<NodeId> {
-        let next = self.next.iter().flat_map(Map::members);
+    pub fn all_nodes(&self) -> Vec<NodeId> {
+        let next = self.next.iter().flat_map(OwnershipMap::members);
         let mut nodes: Vec<NodeId> =
             self.map.members().iter().chain(next).map(|member| member.node).collect();
-        if let Some(Task::Leave(node) | Task::Replace(node) | Task::Join(node, _)) = &self.task {
+        if let Some(
+            TopologyTask::Leave(node) | TopologyTask::Replace(node) | TopologyTask::Join(node, _),
+        ) = &self.task
+        {
             nodes.push(*node);
         }
         nodes.sort();
@@ -413,6 +437,6 @@ impl ClusterMap {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        16 + self.map.bytes() + self.next.as_ref().map_or(0, Map::bytes)
+        16 + self.map.bytes() + self.next.as_ref().map_or(0, OwnershipMap::bytes)
     }
 }

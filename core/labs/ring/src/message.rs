@@ -3,16 +3,16 @@
 //! `op` is a client's operation ID; `token` and `number` correlate requests between nodes with
 //! their replies. `epoch` identifies a cluster map.
 
-use super::map::{Edit, Plan, Task};
+use super::map::{SharedClusterMap, TableEdit, TopologyTask};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
-use shardlab_base::{Form, NodeId};
-use shardlab_placement::site::Site;
-use shardlab_runtime::client::Rows;
+use shardlab_base::{MessageClass, NodeId};
+use shardlab_placement::failure_domain::FailureDomain;
+use shardlab_runtime::client::ScanRows;
 use shardlab_runtime::client::workload::Workload;
-pub use shardlab_runtime::client::{Outcome, Reply, Verb};
+pub use shardlab_runtime::client::{OpKind, Outcome, Reply};
 pub use shardlab_storage::Batch;
 use shardlab_storage::{Item, Key, Value, Version};
 
@@ -23,12 +23,12 @@ pub struct Hello {
     pub name: Rc<str>,
     /// In hundredths.
     pub weight: u32,
-    pub site: Site,
+    pub site: FailureDomain,
     /// Random ID chosen at startup.
-    pub life: u64,
+    pub incarnation: u64,
     /// True only on a founding member's first boot.
-    pub first: bool,
-    pub disk: u64,
+    pub first_boot: bool,
+    pub disk_id: u64,
 }
 
 #[derive(Clone, Debug)]
@@ -43,15 +43,15 @@ pub enum Message {
         op: u32,
         item: Rc<Item>,
     },
-    Answer {
+    Response {
         op: u32,
         /// The item read or written; `None` if the key is absent.
         found: Option<Rc<Item>>,
     },
     /// The request was misrouted or stale; carries the rejecting node's map.
-    Refused {
+    Rejected {
         op: u32,
-        plan: Plan,
+        plan: SharedClusterMap,
     },
     /// Coordinating owner to the other owners.
     Replicate {
@@ -77,7 +77,7 @@ pub enum Message {
     /// Storage node to controller. Boxed to keep `Message` small.
     Hello(Box<Hello>),
     /// Storage node to controller.
-    Order(Task),
+    RequestTask(TopologyTask),
     /// Controller to storage node.
     Heartbeat {
         epoch: u32,
@@ -85,13 +85,13 @@ pub enum Message {
     /// Repeats the identity from `Hello`, so that the controller detects restarts and wipes.
     HeartbeatAck {
         epoch: u32,
-        life: u64,
-        first: bool,
-        disk: u64,
+        incarnation: u64,
+        first_boot: bool,
+        disk_id: u64,
     },
-    ClusterMap(Plan),
+    ClusterMap(SharedClusterMap),
     /// Client to controller.
-    AskPlan,
+    GetClusterMap,
     /// Storage node to controller: all outgoing streams are acknowledged.
     Streamed {
         epoch: u32,
@@ -107,7 +107,7 @@ pub enum Message {
         keys: Rc<Vec<(Key, Version)>>,
     },
     /// All offered versions are durable, except `missing`.
-    Lacks {
+    OfferReply {
         number: u32,
         /// Indices into the offer's keys.
         missing: Rc<[u32]>,
@@ -119,62 +119,62 @@ pub enum Message {
         from: Box<Key>,
         count: u16,
     },
-    Rows {
+    ScanReply {
         op: u32,
         epoch: u32,
-        rows: Rc<Rows>,
+        rows: Rc<ScanRows>,
     },
 }
 
 tagged!(Message {
     0 Get { op, key },
     1 Put { op, item },
-    2 Answer { op, found },
-    3 Refused { op, plan },
+    2 Response { op, found },
+    3 Rejected { op, plan },
     4 Replicate { token, epoch, item },
     5 ReplicateAck { token },
     6 Batch { number, epoch, batch },
     7 BatchAck { number, epoch },
     8 Hello(a),
-    9 Order(a),
+    9 RequestTask(a),
     10 Heartbeat { epoch },
-    11 HeartbeatAck { epoch, life, first, disk },
+    11 HeartbeatAck { epoch, incarnation, first_boot, disk_id },
     12 ClusterMap(a),
-    13 AskPlan,
+    13 GetClusterMap,
     14 Streamed { epoch },
     15 Drained { epoch },
     22 Offer { number, epoch, keys },
-    23 Lacks { number, missing },
+    23 OfferReply { number, missing },
     24 Scan { op, epoch, from, count },
-    25 Rows { op, epoch, rows },
+    25 ScanReply { op, epoch, rows },
 });
 
-const HEADER: u64 = 40;
+const HEADER_BYTES: u64 = 40;
 
 impl Message {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        HEADER
+        HEADER_BYTES
             + match self {
                 Self::Get { key, .. } => key.text().len() as u64,
                 Self::Scan { from, .. } => 8 + from.text().len() as u64,
-                Self::Rows { rows, .. } => rows.bytes(),
+                Self::ScanReply { rows, .. } => rows.bytes(),
                 Self::Put { item, .. } | Self::Replicate { item, .. } => item.bytes(),
-                Self::Answer { found, .. } => found.as_ref().map_or(0, |item| item.bytes()),
-                Self::Refused { plan, .. } | Self::ClusterMap(plan) => plan.bytes(),
+                Self::Response { found, .. } => found.as_ref().map_or(0, |item| item.bytes()),
+                Self::Rejected { plan, .. } | Self::ClusterMap(plan) => plan.bytes(),
                 Self::Batch { batch, .. } => batch.bytes(),
                 Self::Offer { keys, .. } => {
                     keys.iter().map(|(key, _)| 8 + key.text().len() as u64).sum()
                 }
-                Self::Lacks { missing, .. } => 8 + 4 * missing.len() as u64,
+                Self::OfferReply { missing, .. } => 8 + 4 * missing.len() as u64,
                 Self::ReplicateAck { .. }
                 | Self::BatchAck { .. }
                 | Self::Hello(_)
-                | Self::Order(_)
+                | Self::RequestTask(_)
                 | Self::Heartbeat { .. }
                 | Self::HeartbeatAck { .. }
-                | Self::AskPlan
+                | Self::GetClusterMap
                 | Self::Streamed { .. }
                 | Self::Drained { .. } => 8,
             }
@@ -188,21 +188,21 @@ impl Message {
             Self::Batch { batch, .. } => batch.items.len() as u64,
             Self::Scan { count, .. } => u64::from(*count),
             Self::Get { .. }
-            | Self::Rows { .. }
-            | Self::Answer { .. }
-            | Self::Refused { .. }
+            | Self::ScanReply { .. }
+            | Self::Response { .. }
+            | Self::Rejected { .. }
             | Self::ReplicateAck { .. }
             | Self::BatchAck { .. }
             | Self::Hello(_)
-            | Self::Order(_)
+            | Self::RequestTask(_)
             | Self::Heartbeat { .. }
             | Self::HeartbeatAck { .. }
             | Self::ClusterMap(_)
-            | Self::AskPlan
+            | Self::GetClusterMap
             | Self::Streamed { .. }
             | Self::Drained { .. }
             | Self::Offer { .. }
-            | Self::Lacks { .. } => 0,
+            | Self::OfferReply { .. } => 0,
         }
     }
 
@@ -211,48 +211,48 @@ impl Message {
         match self {
             Self::Get { .. } => "get",
             Self::Scan { .. } => "scan",
-            Self::Rows { .. } => "rows",
+            Self::ScanReply { .. } => "rows",
             Self::Put { .. } => "put",
-            Self::Answer { .. } => "answer",
-            Self::Refused { .. } => "refused",
+            Self::Response { .. } => "answer",
+            Self::Rejected { .. } => "refused",
             Self::Replicate { .. } => "copy",
             Self::ReplicateAck { .. } => "copied",
             Self::Batch { .. } => "batch",
             Self::BatchAck { .. } => "took",
             Self::Hello(_) => "hello",
-            Self::Order(_) => "order",
+            Self::RequestTask(_) => "order",
             Self::Heartbeat { .. } => "beat",
             Self::HeartbeatAck { .. } => "alive",
             Self::ClusterMap(_) => "plan",
-            Self::AskPlan => "ask",
+            Self::GetClusterMap => "ask",
             Self::Streamed { .. } => "streamed",
             Self::Drained { .. } => "drained",
             Self::Offer { .. } => "offer",
-            Self::Lacks { .. } => "lacks",
+            Self::OfferReply { .. } => "lacks",
         }
     }
 
     /// Determines how the UI draws the message.
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn class(&self) -> MessageClass {
         match self {
-            Self::Get { .. } | Self::Put { .. } | Self::Scan { .. } => Form::Ask,
-            Self::Answer { .. }
-            | Self::Refused { .. }
+            Self::Get { .. } | Self::Put { .. } | Self::Scan { .. } => MessageClass::Request,
+            Self::Response { .. }
+            | Self::Rejected { .. }
             | Self::ReplicateAck { .. }
             | Self::BatchAck { .. }
-            | Self::Lacks { .. }
-            | Self::Rows { .. } => Form::Tell,
-            Self::Replicate { .. } | Self::Batch { .. } => Form::Data,
-            Self::Heartbeat { .. } => Form::Pulse,
-            Self::HeartbeatAck { .. } => Form::Ack,
+            | Self::OfferReply { .. }
+            | Self::ScanReply { .. } => MessageClass::Response,
+            Self::Replicate { .. } | Self::Batch { .. } => MessageClass::Data,
+            Self::Heartbeat { .. } => MessageClass::Heartbeat,
+            Self::HeartbeatAck { .. } => MessageClass::Ack,
             Self::Hello(_)
-            | Self::Order(_)
+            | Self::RequestTask(_)
             | Self::ClusterMap(_)
-            | Self::AskPlan
+            | Self::GetClusterMap
             | Self::Streamed { .. }
             | Self::Drained { .. }
-            | Self::Offer { .. } => Form::Rule,
+            | Self::Offer { .. } => MessageClass::Control,
         }
     }
 }
@@ -261,9 +261,9 @@ impl Message {
 pub enum Timer {
     Heartbeat,
     Hello,
-    Again,
+    Retransmit,
     /// A client's next workload operation is due.
-    Next,
+    NextOp,
     /// A client's request has timed out.
     Timeout(u32),
 }
@@ -271,8 +271,8 @@ pub enum Timer {
 tagged!(Timer {
     0 Heartbeat,
     1 Hello,
-    2 Again,
-    3 Next,
+    2 Retransmit,
+    3 NextOp,
     4 Timeout(a),
 });
 
@@ -284,15 +284,15 @@ pub enum Request {
     /// To a client: write a key.
     Put(Key, Value),
     /// To a client; `None` stops the workload.
-    Work(Option<Rc<Workload>>),
+    SetWorkload(Option<Rc<Workload>>),
     /// To a storage node: decommission.
     Leave,
     /// To a storage node: set its weight, in hundredths.
     Weight(u32),
     /// To the controller.
-    Edit(Edit),
+    Edit(TableEdit),
     /// To the controller, on behalf of a node that cannot request the change itself.
-    Change(Task),
+    Change(TopologyTask),
     /// To a client: start key and limit.
     Scan(Key, u16),
 }
@@ -300,7 +300,7 @@ pub enum Request {
 tagged!(Request {
     0 Get(a),
     1 Put(a, b),
-    2 Work(a),
+    2 SetWorkload(a),
     3 Leave,
     4 Weight(a),
     5 Edit(a),
@@ -310,7 +310,7 @@ tagged!(Request {
 
 /// Trace events that feed the metrics and the UI.
 #[derive(Clone, Debug)]
-pub enum Note {
+pub enum RingEvent {
     /// An item became durable.
     Stored(Rc<Item>),
     /// A streamed batch became durable.
@@ -323,29 +323,29 @@ pub enum Note {
     },
     /// The node deleted keys that it no longer owns.
     Dropped(Rc<Vec<Key>>),
-    Began(Task),
+    TaskStarted(TopologyTask),
     /// A task waits for an unreachable joiner, or for nodes that may hold the only copies of moving
     /// keys.
-    Waits {
-        task: Box<Task>,
-        whom: Rc<[NodeId]>,
+    TaskBlocked {
+        task: Box<TopologyTask>,
+        blockers: Rc<[NodeId]>,
     },
-    Done(Task),
+    TaskCompleted(TopologyTask),
     Suspected(NodeId),
     /// A suspected node is responding again.
-    Back(NodeId),
+    Recovered(NodeId),
 }
 
-tagged!(Note {
+tagged!(RingEvent {
     5 Stored(a),
     6 BatchStored(a),
     7 Streaming { to, keys, bytes },
     8 Dropped(a),
-    9 Began(a),
-    10 Waits { task, whom },
-    11 Done(a),
+    9 TaskStarted(a),
+    10 TaskBlocked { task, blockers },
+    11 TaskCompleted(a),
     12 Suspected(a),
-    13 Back(a),
+    13 Recovered(a),
 });
 
 #[derive(Clone, Debug)]
@@ -356,7 +356,7 @@ pub enum Write {
     Batch(Rc<Batch>),
     Drop(Rc<Vec<Key>>),
     /// The controller's state.
-    ClusterMap(Rc<super::controller::Ledger>),
+    ClusterMap(Rc<super::controller::ControllerState>),
 }
 
 impl Write {
@@ -367,9 +367,9 @@ impl Write {
             Self::Item(item) => item.bytes(),
             Self::Batch(batch) => batch.bytes(),
             Self::Drop(keys) => 8 * keys.len() as u64,
-            Self::ClusterMap(ledger) => ledger.plan.bytes(),
+            Self::ClusterMap(persistent) => persistent.plan.bytes(),
         }
     }
 }
 
-pub const UNWRITTEN: Version = Version(0);
+pub const UNASSIGNED_VERSION: Version = Version(0);

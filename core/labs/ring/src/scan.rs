@@ -1,49 +1,53 @@
 //! Scan routing and execution. Client and node must use the same epoch.
 
-use super::map::Map;
+use super::map::OwnershipMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_placement::Placed;
+use shardlab_placement::PlacementMap;
 use shardlab_placement::range::Range;
-use shardlab_runtime::client::{Rows, scan};
+use shardlab_runtime::client::{ScanRows, scan};
 use shardlab_storage::{CowMap, Item, Key};
 
 /// The owner of the range containing `from`, or else all serving members. Empty if some key may
 /// have no serving owner, since the result would be incomplete.
-pub(super) fn asked(map: &Map, from: &Key) -> Vec<NodeId> {
-    if ranges(map, from).is_some() {
-        return map.serving(from).as_slice().iter().take(1).copied().collect();
+pub(super) fn scan_targets(map: &OwnershipMap, from: &Key) -> Vec<NodeId> {
+    if range_table(map, from).is_some() {
+        return map.serving_owners(from).as_slice().iter().take(1).copied().collect();
     }
     let serving = map.members().iter().filter(|member| member.serves());
     let serving: Vec<NodeId> = serving.map(|member| member.node).collect();
-    if map.members().len() - serving.len() < map.copies() { serving } else { Vec::new() }
+    if map.members().len() - serving.len() < map.effective_replicas() {
+        serving
+    } else {
+        Vec::new()
+    }
 }
 
 /// Scans the keys for which `me` is the first serving owner, up to the end of the range if there is
 /// one.
-pub(super) fn answer(
-    map: &Map,
+pub(super) fn scan_local(
+    map: &OwnershipMap,
     me: NodeId,
-    shelf: &mut CowMap<Item>,
+    store: &mut CowMap<Item>,
     (from, count): (&Key, u16),
-) -> Rc<Rows> {
+) -> Rc<ScanRows> {
     let mut next = None;
-    if let Some(range) = ranges(map, from) {
-        let behind = range.pieces().get(range.find(from.text().as_bytes()) + 1);
-        next = behind.map(|piece| Key::new(&String::from_utf8_lossy(&piece.start)));
+    if let Some(range) = range_table(map, from) {
+        let following = range.partitions().get(range.find(from.text().as_bytes()) + 1);
+        next = following.map(|piece| Key::new(&String::from_utf8_lossy(&piece.start)));
     }
-    let is_own = |key: &Key| {
+    let is_responsible = |key: &Key| {
         map.owners(key).as_slice().iter().find(|it| **it == me || map.serves(**it)) == Some(&me)
     };
-    let items = scan::read(shelf, (from, count), next.as_ref(), &is_own);
-    Rows::new(from, items, next, [me.0].into())
+    let items = scan::scan_local(store, (from, count), next.as_ref(), &is_responsible);
+    ScanRows::new(from, items, next, [me.0].into())
 }
 
 /// The range table, if the primary of `from` is serving. Secondary replicas may differ from key to
 /// key.
-fn ranges<'m>(map: &'m Map, from: &Key) -> Option<&'m Range> {
-    let Placed::Range(range) = map.placed() else { return None };
+fn range_table<'m>(map: &'m OwnershipMap, from: &Key) -> Option<&'m Range> {
+    let PlacementMap::Range(range) = map.placement() else { return None };
     map.serves(*map.owners(from).as_slice().first()?).then_some(range)
 }

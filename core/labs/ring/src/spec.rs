@@ -1,52 +1,52 @@
 //! Parses failure detector options: `suspect after 400ms, rebuild never`.
 
 use super::controller::ControllerConfig;
-use super::map::Plan;
+use super::map::SharedClusterMap;
 use alloc::string::String;
-use shardlab_base::Span;
-use shardlab_base::text::reader::{Read, Reader};
+use shardlab_base::Duration;
+use shardlab_base::text::reader::{ParseResult, Reader};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    pub beat: Span,
-    pub suspect: Span,
+    pub heartbeat_interval: Duration,
+    pub suspect_after: Duration,
     /// Downtime after which a node's data is re-replicated; `None` means never.
-    pub rebuild: Option<Span>,
+    pub rebuild_after: Option<Duration>,
 }
 
 impl Default for Spec {
     fn default() -> Self {
         Self {
-            beat: Span::millis(100),
-            suspect: Span::millis(400),
-            rebuild: Some(Span::seconds(3)),
+            heartbeat_interval: Duration::millis(100),
+            suspect_after: Duration::millis(400),
+            rebuild_after: Some(Duration::seconds(3)),
         }
     }
 }
 
 impl Spec {
     /// Returns false, consuming nothing, if the next token is not one of these options.
-    pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
-        match reader.ahead() {
+    pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
+        match reader.peek_text() {
             "suspect" => {
-                reader.take();
+                reader.next_token();
                 reader.accept("after");
-                self.suspect = reader.time("how long a node may be silent")?;
+                self.suspect_after = reader.duration("how long a node may be silent")?;
             }
             "rebuild" => {
-                reader.take();
-                self.rebuild = if reader.accept("never") {
+                reader.next_token();
+                self.rebuild_after = if reader.accept("never") {
                     None
                 } else {
                     reader.accept("after");
-                    Some(reader.time("how long a node may stay away")?)
+                    Some(reader.duration("how long a node may stay away")?)
                 };
             }
             "beat" => {
-                reader.take();
-                self.beat = reader.time("how often the controller asks")?;
-                if self.beat < Span::millis(1) {
-                    return reader.refuse(String::from("No more often than every 1ms."));
+                reader.next_token();
+                self.heartbeat_interval = reader.duration("how often the controller asks")?;
+                if self.heartbeat_interval < Duration::millis(1) {
+                    return reader.fail(String::from("No more often than every 1ms."));
                 }
             }
             _ => return Ok(false),
@@ -55,9 +55,9 @@ impl Spec {
     }
 
     #[must_use]
-    pub fn build(&self, plan: Plan) -> ControllerConfig {
-        let Self { beat, suspect, rebuild } = *self;
-        ControllerConfig { plan, beat, suspect, rebuild }
+    pub fn controller_config(&self, plan: SharedClusterMap) -> ControllerConfig {
+        let Self { heartbeat_interval, suspect_after, rebuild_after } = *self;
+        ControllerConfig { plan, heartbeat_interval, suspect_after, rebuild_after }
     }
 }
 
@@ -70,20 +70,26 @@ mod tests {
     use shardlab_placement::Strategy;
 
     #[test]
-    fn what_is_said_is_what_is_built_and_another_option_is_none_of_its_own() {
+    fn parses_own_options_and_leaves_others() {
         let lines =
             shardlab_base::text::token::lines("suspect after 2s, rebuild never, beat 5ms, scans");
-        let mut problems = Vec::new();
-        let mut reader = Reader::new(&lines[0], &mut problems);
+        let mut diagnostics = Vec::new();
+        let mut reader = Reader::new(&lines[0], &mut diagnostics);
         let mut spec = Spec::default();
-        while matches!(spec.option(&mut reader), Ok(true)) && reader.accept(",") {}
-        assert_eq!(reader.ahead(), "scans");
-        assert!(matches!(spec.option(&mut reader), Ok(false)));
-        let built = spec.build(Plan::new(ClusterMap::empty(&Rc::new(Strategy::Modulo), 1)));
-        assert_eq!((built.beat, built.suspect), (Span::millis(5), Span::seconds(2)));
-        assert_eq!(built.rebuild, None);
+        while matches!(spec.parse_option(&mut reader), Ok(true)) && reader.accept(",") {}
+        assert_eq!(reader.peek_text(), "scans");
+        assert!(matches!(spec.parse_option(&mut reader), Ok(false)));
+        let config = spec.controller_config(SharedClusterMap::new(ClusterMap::empty(
+            &Rc::new(Strategy::Modulo),
+            1,
+        )));
+        assert_eq!(
+            (config.heartbeat_interval, config.suspect_after),
+            (Duration::millis(5), Duration::seconds(2))
+        );
+        assert_eq!(config.rebuild_after, None);
         let lines = shardlab_base::text::token::lines("beat 0ms");
-        let mut reader = Reader::new(&lines[0], &mut problems);
-        assert!(spec.option(&mut reader).is_err());
+        let mut reader = Reader::new(&lines[0], &mut diagnostics);
+        assert!(spec.parse_option(&mut reader).is_err());
     }
 }

@@ -1,26 +1,28 @@
 //! A storage node: serves keys, replicates writes to the other owners and migrates data.
 
-mod handover;
-mod release;
+mod cleanup;
+mod migration;
 mod stream;
-mod under_way;
+mod unsynced;
 
-use super::machine::{Disk, GIVEN, Process, ProcessTurn};
-use super::map::{ClusterMap, Edit, Member, Plan, Standing, Step, Task};
-use super::message::{Batch, Hello, Message, Note, Reply, Request, Timer, Write};
+use super::machine::{Disk, INITIAL_DISK_ID, Process, ProcessContext};
+use super::map::{
+    ClusterMap, Member, MigrationPhase, RingMemberStatus, SharedClusterMap, TableEdit, TopologyTask,
+};
+use super::message::{Batch, Hello, Message, Reply, Request, RingEvent, Timer, Write};
 use crate::bugs::Bug;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use release::Releases;
+use cleanup::CleanupState;
 use shardlab_base::machine::Input;
-use shardlab_base::{NodeId, Span, Time};
-use shardlab_placement::site::Site;
-use shardlab_placement::{Placed, Strategy};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_placement::failure_domain::FailureDomain;
+use shardlab_placement::{PlacementMap, Strategy};
 use shardlab_storage::{CowMap, Item, Key, Version};
-use stream::{Flying, Stream};
-use under_way::UnderWay;
+use stream::{InFlightBatch, Stream};
+use unsynced::UnsyncedWrites;
 
 #[derive(Clone, Debug)]
 pub struct StorageConfig {
@@ -29,9 +31,9 @@ pub struct StorageConfig {
     pub name: Rc<str>,
     /// In hundredths.
     pub weight: u32,
-    pub site: Site,
+    pub site: FailureDomain,
     /// The initial cluster map.
-    pub plan: Plan,
+    pub plan: SharedClusterMap,
     pub bugs: Rc<Vec<Bug>>,
 }
 
@@ -42,97 +44,97 @@ struct PendingWrite {
     op: u32,
     item: Rc<Item>,
     waiting: Vec<NodeId>,
-    answered: bool,
-    sent: Time,
+    replied: bool,
+    sent_at: Time,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Progress {
+pub struct StreamProgress {
     pub to: NodeId,
     /// Keys acknowledged.
     pub keys: u64,
     /// Bytes acknowledged.
     pub bytes: u64,
     /// Keys not yet sent.
-    pub left: u64,
+    pub remaining: u64,
     /// By the sender's clock.
-    pub began: Time,
+    pub started_at: Time,
 }
 
 #[derive(Clone, Debug)]
 pub struct Storage {
     config: Rc<StorageConfig>,
-    shelf: CowMap<Item>,
+    items: CowMap<Item>,
     bytes: u64,
-    plan: Plan,
+    plan: SharedClusterMap,
     /// Random ID chosen at startup.
-    life: u64,
+    incarnation: u64,
     /// Whether the disk shows this to be a founding member's first boot.
-    first: bool,
-    disk: u64,
+    first_boot: bool,
+    disk_id: u64,
     /// False after a restart until a map arrives, since the configured one may be stale.
-    told: bool,
-    heard: Time,
-    orders: Vec<Task>,
+    has_map: bool,
+    last_heartbeat: Time,
+    requested_tasks: Vec<TopologyTask>,
     pending: BTreeMap<u32, PendingWrite>,
     /// The last request ID. Starts at random, so that replies to an earlier incarnation do not
     /// match.
     token: u32,
     streams: BTreeMap<NodeId, Stream>,
-    reported: u32,
+    reported_epoch: u32,
     /// Cached key counts by range start; cleared on each new epoch.
-    grown: BTreeMap<Rc<[u8]>, u32>,
-    under_way: UnderWay,
-    releases: Releases,
+    range_sizes: BTreeMap<Rc<[u8]>, u32>,
+    unsynced: UnsyncedWrites,
+    cleanup: CleanupState,
     /// After an outage, versions from this time on must be compared with the other owners. Zero
     /// after a restart, which forgets the time.
-    returned: Option<u64>,
+    reconcile_from: Option<u64>,
 }
 
-const AGAIN: Span = Span::millis(200);
+const RETRANSMIT_INTERVAL: Duration = Duration::millis(200);
 /// Initial batch timeout; longer because batches queue, and doubled on each retry.
-const BATCH_AGAIN: Span = Span::seconds(1);
+const BATCH_TIMEOUT: Duration = Duration::seconds(1);
 /// How often `Hello` is resent in the absence of heartbeats.
-const HELLO: Span = Span::millis(500);
+const HELLO_INTERVAL: Duration = Duration::millis(500);
 
 impl Storage {
-    pub fn boot(config: &Rc<StorageConfig>, disk: &Disk, turn: &mut ProcessTurn<'_>) -> Self {
-        let first = disk.number == GIVEN && !disk.used;
-        let whole = disk.number != 0 && !disk.damaged;
-        let mut draw = || turn.rng.bits().max(GIVEN + 1);
-        let life = draw();
-        let number = if whole { disk.number } else { draw() };
+    pub fn boot(config: &Rc<StorageConfig>, disk: &Disk, ctx: &mut ProcessContext<'_>) -> Self {
+        let first_boot = disk.id == INITIAL_DISK_ID && !disk.used;
+        let intact = disk.id != 0 && !disk.corrupted;
+        let mut random_id = || ctx.rng.next_u64().max(INITIAL_DISK_ID + 1);
+        let incarnation = random_id();
+        let disk_id = if intact { disk.id } else { random_id() };
         let mut storage = Self {
             config: config.clone(),
-            bytes: disk.shelf.iter().map(Item::bytes).sum(),
-            shelf: disk.shelf.clone(),
+            bytes: disk.items.iter().map(Item::bytes).sum(),
+            items: disk.items.clone(),
             plan: config.plan.clone(),
-            life,
-            first,
-            disk: number,
-            told: first,
-            heard: turn.now,
-            orders: Vec::new(),
+            incarnation,
+            first_boot,
+            disk_id,
+            has_map: first_boot,
+            last_heartbeat: ctx.now,
+            requested_tasks: Vec::new(),
             pending: BTreeMap::new(),
-            token: turn.rng.bits() as u32,
+            token: ctx.rng.next_u64() as u32,
             streams: BTreeMap::new(),
-            reported: 0,
-            grown: BTreeMap::new(),
-            under_way: UnderWay::default(),
-            releases: Releases::default(),
-            returned: (!first).then_some(0),
+            reported_epoch: 0,
+            range_sizes: BTreeMap::new(),
+            unsynced: UnsyncedWrites::default(),
+            cleanup: CleanupState::default(),
+            reconcile_from: (!first_boot).then_some(0),
         };
-        turn.arm(Timer::Hello, HELLO);
-        storage.say_hello(turn);
-        if first || !whole {
-            storage.save(Write::Format(number), turn);
+        ctx.set_timer(Timer::Hello, HELLO_INTERVAL);
+        storage.send_hello(ctx);
+        if first_boot || !intact {
+            storage.persist(Write::Format(disk_id), ctx);
         }
         storage
     }
 
     #[must_use]
-    pub fn keys(&self) -> u64 {
-        self.shelf.len()
+    pub fn key_count(&self) -> u64 {
+        self.items.len()
     }
 
     #[must_use]
@@ -145,373 +147,403 @@ impl Storage {
         &self.plan
     }
 
-    pub fn progress(&self) -> impl Iterator<Item = Progress> {
-        self.streams.iter().map(|(to, stream)| Progress {
+    pub fn progress(&self) -> impl Iterator<Item = StreamProgress> {
+        self.streams.iter().map(|(to, stream)| StreamProgress {
             to: *to,
-            keys: stream.arrived_keys,
-            bytes: stream.arrived_bytes,
-            left: stream.left() as u64,
-            began: stream.began,
+            keys: stream.acked_keys,
+            bytes: stream.acked_bytes,
+            remaining: stream.remaining() as u64,
+            started_at: stream.started_at,
         })
     }
 
     #[must_use]
-    pub fn open_writes(&self) -> usize {
+    pub fn pending_writes(&self) -> usize {
         self.pending.len()
     }
 
-    pub fn step(&mut self, me: NodeId, input: Input<Process>, turn: &mut ProcessTurn<'_>) {
-        self.under_way.settle(turn.landed);
+    pub fn step(&mut self, me: NodeId, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
+        self.unsynced.mark_durable(ctx.completed_writes);
         match input {
-            Input::Message { from, message } => self.hear(me, from, message, turn),
-            Input::Timer(Timer::Hello) => self.greet(me, turn),
-            Input::Timer(Timer::Again) => self.again(me, turn),
+            Input::Message { from, message } => self.on_message(me, from, message, ctx),
+            Input::Timer(Timer::Hello) => self.on_hello_timer(me, ctx),
+            Input::Timer(Timer::Retransmit) => self.retransmit(me, ctx),
             Input::Timer(_) => {}
-            Input::WriteFailed(_) => turn.halt(),
+            Input::WriteFailed(_) => ctx.halt(),
             Input::Request { id, request } => {
                 match request {
-                    Request::Leave => self.orders.push(Task::Leave(me)),
-                    Request::Weight(weight) => self.orders.push(Task::Weight(me, weight)),
+                    Request::Leave => self.requested_tasks.push(TopologyTask::Leave(me)),
+                    Request::Weight(weight) => {
+                        self.requested_tasks.push(TopologyTask::Weight(me, weight))
+                    }
                     _ => {}
                 }
-                turn.reply(id, Reply::Noted);
-                self.send_orders(turn);
-                turn.arm(Timer::Hello, HELLO);
+                ctx.reply(id, Reply::Accepted);
+                self.send_requested_tasks(ctx);
+                ctx.set_timer(Timer::Hello, HELLO_INTERVAL);
             }
         }
     }
 
-    fn hear(&mut self, me: NodeId, from: NodeId, message: Message, turn: &mut ProcessTurn<'_>) {
+    fn on_message(
+        &mut self,
+        me: NodeId,
+        from: NodeId,
+        message: Message,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         match message {
             Message::Get { op, key } => {
-                if self.is_in_doubt(me) {
+                if self.awaits_map(me) {
                     return;
                 }
                 if self.plan.map.owners(&key).contains(me) && self.serves(me) {
-                    let found = self.shelf.get(&key);
+                    let found = self.items.get(&key);
                     let found = found.map(|item| Rc::new(item.clone()));
-                    if self.under_way.concerns(key.position()) {
-                        turn.fence();
+                    if self.unsynced.contains(key.position()) {
+                        ctx.fence();
                     }
-                    turn.send(from, Message::Answer { op, found });
+                    ctx.send(from, Message::Response { op, found });
                 } else {
-                    turn.send(from, Message::Refused { op, plan: self.plan.clone() });
+                    ctx.send(from, Message::Rejected { op, plan: self.plan.clone() });
                 }
             }
-            Message::Scan { .. } if self.is_in_doubt(me) => {}
+            Message::Scan { .. } if self.awaits_map(me) => {}
             Message::Scan { op, epoch, .. } if epoch != self.plan.epoch || !self.serves(me) => {
-                turn.send(from, Message::Refused { op, plan: self.plan.clone() });
+                ctx.send(from, Message::Rejected { op, plan: self.plan.clone() });
             }
-            Message::Scan { op, epoch, from: first, count } => {
+            Message::Scan { op, epoch, from: start, count } => {
                 let rows =
-                    super::scan::answer(&self.plan.map, me, &mut self.shelf, (&first, count));
-                turn.fence();
-                turn.send(from, Message::Rows { op, epoch, rows });
+                    super::scan::scan_local(&self.plan.map, me, &mut self.items, (&start, count));
+                ctx.fence();
+                ctx.send(from, Message::ScanReply { op, epoch, rows });
             }
-            Message::Put { op, item } => self.write(me, from, op, &item, turn),
+            Message::Put { op, item } => self.coordinate_write(me, from, op, &item, ctx),
             Message::Replicate { token, epoch, item } => {
                 if epoch < self.plan.epoch {
-                    turn.send(from, Message::Refused { op: token, plan: self.plan.clone() });
+                    ctx.send(from, Message::Rejected { op: token, plan: self.plan.clone() });
                     return;
                 }
-                self.mind(epoch);
-                if !self.told {
+                self.observe_epoch(epoch);
+                if !self.has_map {
                     return;
                 }
-                if self.keep(&item) {
-                    self.save(Write::Item(item.clone()), turn);
-                    turn.note(Note::Stored(item.clone()));
+                if self.put_if_newer(&item) {
+                    self.persist(Write::Item(item.clone()), ctx);
+                    ctx.trace(RingEvent::Stored(item.clone()));
                 } else {
-                    turn.fence();
+                    ctx.fence();
                 }
-                turn.send(from, Message::ReplicateAck { token });
+                ctx.send(from, Message::ReplicateAck { token });
             }
             Message::ReplicateAck { token } => {
                 if let Some(write) = self.pending.get_mut(&token) {
                     write.waiting.retain(|node| *node != from);
-                    self.finish(token, turn);
+                    self.reply_if_replicated(token, ctx);
                 }
             }
-            Message::Refused { plan, .. } | Message::ClusterMap(plan) => self.adopt(me, plan, turn),
+            Message::Rejected { plan, .. } | Message::ClusterMap(plan) => self.adopt(me, plan, ctx),
             Message::Batch { number, epoch, batch } => {
-                self.mind(epoch);
+                self.observe_epoch(epoch);
                 let fresh: Vec<Item> =
-                    batch.items.iter().filter(|item| self.keep(item)).cloned().collect();
+                    batch.items.iter().filter(|item| self.put_if_newer(item)).cloned().collect();
                 if !fresh.is_empty() {
                     let fresh = if fresh.len() == batch.items.len() {
                         batch
                     } else {
                         Rc::new(Batch::new(batch.from, fresh))
                     };
-                    self.save(Write::Batch(fresh.clone()), turn);
-                    turn.note(Note::BatchStored(fresh));
+                    self.persist(Write::Batch(fresh.clone()), ctx);
+                    ctx.trace(RingEvent::BatchStored(fresh));
                 } else {
-                    turn.fence();
+                    ctx.fence();
                 }
-                turn.send(from, Message::BatchAck { number, epoch });
+                ctx.send(from, Message::BatchAck { number, epoch });
             }
             Message::BatchAck { number, epoch } => {
                 if let Some(stream) =
                     self.streams.get_mut(&from).filter(|_| epoch <= self.plan.epoch)
-                    && let Some(Flying { batch, .. }) = stream.flying.remove(&number)
+                    && let Some(InFlightBatch { batch, .. }) = stream.in_flight.remove(&number)
                 {
-                    stream.arrived_keys += batch.items.len() as u64;
-                    stream.arrived_bytes += batch.bytes();
-                    self.pump(me, from, turn);
-                    self.report(me, turn);
+                    stream.acked_keys += batch.items.len() as u64;
+                    stream.acked_bytes += batch.bytes();
+                    self.fill_window(me, from, ctx);
+                    self.report_phase_done(me, ctx);
                 } else {
-                    self.hear_taken(from, number, turn);
+                    self.on_offer_batch_ack(from, number, ctx);
                 }
             }
             Message::Offer { number, epoch, keys } => {
-                self.mind(epoch);
-                self.compare(from, number, epoch, &keys, turn);
+                self.observe_epoch(epoch);
+                self.on_offer(from, number, epoch, &keys, ctx);
             }
-            Message::Lacks { number, missing } => self.hear_lacks(from, number, &missing, turn),
+            Message::OfferReply { number, missing } => {
+                self.on_offer_reply(from, number, &missing, ctx)
+            }
             Message::Heartbeat { epoch } => {
-                self.heard = turn.now;
-                let (life, first, disk) = (self.life, self.first, self.disk);
-                let mine = self.plan.epoch.min(epoch);
-                turn.send(from, Message::HeartbeatAck { epoch: mine, life, first, disk });
-                self.report_again(me, epoch, turn);
+                self.last_heartbeat = ctx.now;
+                let (incarnation, start, disk_id) =
+                    (self.incarnation, self.first_boot, self.disk_id);
+                let local_epoch = self.plan.epoch.min(epoch);
+                ctx.send(
+                    from,
+                    Message::HeartbeatAck {
+                        epoch: local_epoch,
+                        incarnation,
+                        first_boot: start,
+                        disk_id,
+                    },
+                );
+                self.resend_phase_report(me, epoch, ctx);
             }
             _ => {}
         }
     }
 
-    fn is_me(&self, member: Option<&Member>) -> bool {
-        member.is_some_and(|member| member.is_in_life(self.life, self.first))
+    fn is_this_incarnation(&self, member: Option<&Member>) -> bool {
+        member.is_some_and(|member| member.is_incarnation(self.incarnation, self.first_boot))
     }
 
     /// Whether the map lists this incarnation as serving.
     fn serves(&self, me: NodeId) -> bool {
         let member = self.plan.map.member(me);
-        self.is_me(member) && member.is_some_and(|member| member.standing == Standing::Serving)
+        self.is_this_incarnation(member)
+            && member.is_some_and(|member| member.status == RingMemberStatus::Serving)
     }
 
     /// Whether the current or next map lists this incarnation.
-    fn is_meant(&self, me: NodeId) -> bool {
+    fn is_listed(&self, me: NodeId) -> bool {
         let next = self.plan.next.as_ref().and_then(|next| next.member(me));
-        self.is_me(self.plan.map.member(me)) || self.is_me(next)
+        self.is_this_incarnation(self.plan.map.member(me)) || self.is_this_incarnation(next)
     }
 
     /// Whether the node has restarted and has no map that reflects this. It ignores clients until
     /// one arrives.
-    fn is_in_doubt(&self, me: NodeId) -> bool {
-        !self.told || self.plan.map.serves(me) && !self.serves(me)
+    fn awaits_map(&self, me: NodeId) -> bool {
+        !self.has_map || self.plan.map.serves(me) && !self.serves(me)
     }
 
     /// Cancels cleanup if a peer has a newer epoch, because ownership may have changed.
-    fn mind(&mut self, epoch: u32) {
+    fn observe_epoch(&mut self, epoch: u32) {
         if epoch > self.plan.epoch {
-            self.releases.clear();
+            self.cleanup.clear();
         }
     }
 
     /// Assigns a version above the stored one and no lower than the map's version floor.
-    fn versioned(&self, me: NodeId, item: &Item, wall: Time) -> Rc<Item> {
-        let known = self.shelf.get(&item.key);
-        let known = known.map_or(Version(0), |known| known.version);
-        let version = Version::next(wall.0.max(self.plan.floor), me.0, known);
+    fn assign_version(&self, me: NodeId, item: &Item, wall: Time) -> Rc<Item> {
+        let existing = self.items.get(&item.key);
+        let existing = existing.map_or(Version(0), |existing| existing.version);
+        let version = Version::next(wall.0.max(self.plan.version_floor), me.0, existing);
         Rc::new(Item { version, ..item.clone() })
     }
 
     /// Updates memory only; returns whether the item was newer.
-    fn keep(&mut self, item: &Item) -> bool {
-        let known = self.shelf.get(&item.key);
-        if known.is_some_and(|known| known.version >= item.version) {
+    fn put_if_newer(&mut self, item: &Item) -> bool {
+        let existing = self.items.get(&item.key);
+        if existing.is_some_and(|existing| existing.version >= item.version) {
             return false;
         }
         self.bytes += item.bytes();
-        if let Some(old) = self.shelf.put(item.clone()) {
+        if let Some(old) = self.items.put(item.clone()) {
             self.bytes -= old.bytes();
         }
         true
     }
 
-    fn write(
+    fn coordinate_write(
         &mut self,
         me: NodeId,
         client: NodeId,
         op: u32,
         item: &Item,
-        turn: &mut ProcessTurn<'_>,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        if self.is_in_doubt(me) {
+        if self.awaits_map(me) {
             return;
         }
-        if !self.serves(me) || !self.plan.map.serving(&item.key).contains(me) {
-            turn.send(client, Message::Refused { op, plan: self.plan.clone() });
+        if !self.serves(me) || !self.plan.map.serving_owners(&item.key).contains(me) {
+            ctx.send(client, Message::Rejected { op, plan: self.plan.clone() });
             return;
         }
-        let fresh = self.shelf.get(&item.key).is_none();
-        let item = self.versioned(me, item, turn.wall);
-        self.keep(&item);
+        let fresh = self.items.get(&item.key).is_none();
+        let item = self.assign_version(me, item, ctx.wall);
+        self.put_if_newer(&item);
         self.token = self.token.wrapping_add(1);
         let token = self.token;
         if fresh {
-            self.mind_range(me, &item.key, turn);
+            self.split_range_if_full(me, &item.key, ctx);
         }
-        let early = self.config.bugs.contains(&Bug::EarlyAck);
-        if early {
-            turn.send(client, Message::Answer { op, found: Some(item.clone()) });
+        let early_ack = self.config.bugs.contains(&Bug::EarlyAck);
+        if early_ack {
+            ctx.send(client, Message::Response { op, found: Some(item.clone()) });
         }
-        let waiting: Vec<NodeId> = self.must_hold(&item.key).as_slice().to_vec();
-        let others = waiting.len() > 1;
+        let waiting: Vec<NodeId> = self.write_set(&item.key).as_slice().to_vec();
+        let has_peers = waiting.len() > 1;
         for &node in waiting.iter().filter(|node| **node != me) {
             let epoch = self.plan.epoch;
-            turn.send(node, Message::Replicate { token, epoch, item: item.clone() });
+            ctx.send(node, Message::Replicate { token, epoch, item: item.clone() });
         }
-        let sent = turn.now;
-        let write = PendingWrite { client, op, item: item.clone(), waiting, answered: early, sent };
+        let sent_at = ctx.now;
+        let write =
+            PendingWrite { client, op, item: item.clone(), waiting, replied: early_ack, sent_at };
         self.pending.insert(token, write);
-        turn.arm(Timer::Again, AGAIN);
-        self.save(Write::Item(item.clone()), turn);
-        turn.note(Note::Stored(item.clone()));
-        if others {
+        ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
+        self.persist(Write::Item(item.clone()), ctx);
+        ctx.trace(RingEvent::Stored(item.clone()));
+        if has_peers {
             // Acknowledge to self, so that the local disk write counts like any other replica's.
-            turn.send(me, Message::ReplicateAck { token });
+            ctx.send(me, Message::ReplicateAck { token });
         } else {
-            if !early {
-                turn.send(client, Message::Answer { op, found: Some(item) });
+            if !early_ack {
+                ctx.send(client, Message::Response { op, found: Some(item) });
             }
             self.pending.remove(&token);
         }
     }
 
     /// Counts a new key and requests a median split if its range exceeds the limit.
-    fn mind_range(&mut self, me: NodeId, key: &Key, turn: &mut ProcessTurn<'_>) {
+    fn split_range_if_full(&mut self, me: NodeId, key: &Key, ctx: &mut ProcessContext<'_>) {
         let map = &self.plan.map;
-        let (Strategy::Range { most: Some(most), .. }, Placed::Range(range)) =
-            (&**map.strategy(), map.placed())
+        let (Strategy::Range { split_threshold: Some(max_keys), .. }, PlacementMap::Range(range)) =
+            (&**map.strategy(), map.placement())
         else {
             return;
         };
-        let at = range.find(key.text().as_bytes());
-        let Some(piece) = range.pieces().get(at).filter(|piece| piece.node == me) else { return };
-        let end = range.pieces().get(at + 1).map(|next| next.start.clone());
+        let index = range.find(key.text().as_bytes());
+        let Some(piece) = range.partitions().get(index).filter(|piece| piece.node == me) else {
+            return;
+        };
+        let end = range.partitions().get(index + 1).map(|next| next.start.clone());
         let within = |item: &&Item| {
             let key = item.key.text().as_bytes();
             *piece.start <= *key && end.as_ref().is_none_or(|end| *key < **end)
         };
-        let count = match self.grown.get(&piece.start) {
+        let count = match self.range_sizes.get(&piece.start) {
             Some(count) => count + 1,
-            None => self.shelf.iter().filter(within).count() as u32,
+            None => self.items.iter().filter(within).count() as u32,
         };
-        if count <= *most || self.orders.iter().any(|order| matches!(order, Task::Edit(_))) {
-            self.grown.insert(piece.start.clone(), count);
+        if count <= *max_keys
+            || self.requested_tasks.iter().any(|task| matches!(task, TopologyTask::Edit(_)))
+        {
+            self.range_sizes.insert(piece.start.clone(), count);
             return;
         }
         let mut keys: Vec<&str> =
-            self.shelf.iter().filter(within).map(|item| item.key.text()).collect();
+            self.items.iter().filter(within).map(|item| item.key.text()).collect();
         keys.sort();
         if let Some(middle) = keys.get(keys.len() / 2) {
-            let order = Task::Edit(Edit::Split(Rc::from(*middle)));
-            self.grown.insert(piece.start.clone(), count);
-            self.orders.push(order.clone());
-            turn.send(self.config.controller, Message::Order(order));
+            let task = TopologyTask::Edit(TableEdit::Split(Rc::from(*middle)));
+            self.range_sizes.insert(piece.start.clone(), count);
+            self.requested_tasks.push(task.clone());
+            ctx.send(self.config.controller, Message::RequestTask(task));
         }
     }
 
-    fn finish(&mut self, token: u32, turn: &mut ProcessTurn<'_>) {
+    fn reply_if_replicated(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
         if self.pending.get(&token).is_some_and(|write| write.waiting.is_empty())
             && let Some(write) = self.pending.remove(&token)
-            && !write.answered
+            && !write.replied
         {
-            turn.send(write.client, Message::Answer { op: write.op, found: Some(write.item) });
+            ctx.send(write.client, Message::Response { op: write.op, found: Some(write.item) });
         }
     }
 
     /// Switches to `plan` if its epoch is newer.
-    fn adopt(&mut self, me: NodeId, plan: Plan, turn: &mut ProcessTurn<'_>) {
-        self.told |= plan.epoch >= self.plan.epoch;
+    fn adopt(&mut self, me: NodeId, plan: SharedClusterMap, ctx: &mut ProcessContext<'_>) {
+        self.has_map |= plan.epoch >= self.plan.epoch;
         if plan.epoch <= self.plan.epoch {
             return;
         }
         self.plan = plan;
-        self.forget_orders(me);
-        self.grown.clear();
-        self.releases.clear();
+        self.prune_requested_tasks(me);
+        self.range_sizes.clear();
+        self.cleanup.clear();
         if let Some(member) = self.plan.map.member(me).filter(|_| !self.serves(me)) {
-            self.returned = Some(self.returned.map_or(member.since, |from| from.min(member.since)));
+            self.reconcile_from = Some(
+                self.reconcile_from
+                    .map_or(member.synced_until, |from| from.min(member.synced_until)),
+            );
         }
-        self.redo_pending(me, turn);
-        match self.plan.step {
-            Step::Streaming => {
-                self.gather(me, turn);
+        self.restart_pending_writes(me, ctx);
+        match self.plan.phase {
+            MigrationPhase::Streaming => {
+                self.start_streams(me, ctx);
                 let targets: Vec<NodeId> = self.streams.keys().copied().collect();
                 for target in targets {
-                    self.pump(me, target, turn);
+                    self.fill_window(me, target, ctx);
                 }
-                turn.arm(Timer::Again, AGAIN);
+                ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
             }
-            Step::Draining => {}
-            Step::Idle | Step::Settled => {
+            MigrationPhase::Draining => {}
+            MigrationPhase::Idle | MigrationPhase::Settled => {
                 self.streams.clear();
-                self.begin_release(turn);
+                self.start_cleanup(ctx);
             }
         }
-        self.report(me, turn);
+        self.report_phase_done(me, ctx);
     }
 
-    fn greet(&mut self, me: NodeId, turn: &mut ProcessTurn<'_>) {
-        turn.arm(Timer::Hello, HELLO);
-        if turn.now.since(self.heard) > HELLO + HELLO || self.is_in_doubt(me) {
-            self.say_hello(turn);
+    fn on_hello_timer(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
+        ctx.set_timer(Timer::Hello, HELLO_INTERVAL);
+        if ctx.now.since(self.last_heartbeat) > HELLO_INTERVAL + HELLO_INTERVAL
+            || self.awaits_map(me)
+        {
+            self.send_hello(ctx);
         }
-        self.forget_orders(me);
-        self.send_orders(turn);
+        self.prune_requested_tasks(me);
+        self.send_requested_tasks(ctx);
     }
 
     /// Drops completed requests, so that a node that rejoins does not ask to leave again.
-    fn forget_orders(&mut self, me: NodeId) {
+    fn prune_requested_tasks(&mut self, me: NodeId) {
         let map = &self.plan.map;
-        self.orders.retain(|order| match order {
-            Task::Leave(_) => map.member(me).is_some(),
-            Task::Weight(_, weight) => map.member(me).is_some_and(|m| m.weight != *weight),
-            Task::Edit(edit) => map.edited(edit).is_some(),
-            Task::Join(..) | Task::Replace(_) | Task::Repair => false,
+        self.requested_tasks.retain(|task| match task {
+            TopologyTask::Leave(_) => map.member(me).is_some(),
+            TopologyTask::Weight(_, weight) => map.member(me).is_some_and(|m| m.weight != *weight),
+            TopologyTask::Edit(edit) => map.edited(edit).is_some(),
+            TopologyTask::Join(..) | TopologyTask::Replace(_) | TopologyTask::Repair => false,
         });
     }
 
-    fn say_hello(&self, turn: &mut ProcessTurn<'_>) {
+    fn send_hello(&self, ctx: &mut ProcessContext<'_>) {
         let (name, weight, site) = (self.config.name.clone(), self.config.weight, self.config.site);
-        let (life, first, disk) = (self.life, self.first, self.disk);
-        let hello = Hello { name, weight, site, life, first, disk };
-        turn.send(self.config.controller, Message::Hello(Box::new(hello)));
+        let (incarnation, first_boot, disk_id) = (self.incarnation, self.first_boot, self.disk_id);
+        let hello = Hello { name, weight, site, incarnation, first_boot, disk_id };
+        ctx.send(self.config.controller, Message::Hello(Box::new(hello)));
     }
 
-    fn send_orders(&self, turn: &mut ProcessTurn<'_>) {
-        for order in &self.orders {
-            turn.send(self.config.controller, Message::Order(order.clone()));
+    fn send_requested_tasks(&self, ctx: &mut ProcessContext<'_>) {
+        for task in &self.requested_tasks {
+            ctx.send(self.config.controller, Message::RequestTask(task.clone()));
         }
     }
 
-    fn again(&mut self, me: NodeId, turn: &mut ProcessTurn<'_>) {
+    fn retransmit(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         let epoch = self.plan.epoch;
         for (token, write) in self.pending.iter_mut() {
-            if turn.now.since(write.sent) >= AGAIN {
-                write.sent = turn.now;
+            if ctx.now.since(write.sent_at) >= RETRANSMIT_INTERVAL {
+                write.sent_at = ctx.now;
                 for &node in write.waiting.iter().filter(|node| **node != me) {
                     let item = write.item.clone();
-                    turn.send(node, Message::Replicate { token: *token, epoch, item });
+                    ctx.send(node, Message::Replicate { token: *token, epoch, item });
                 }
             }
         }
         for (to, stream) in self.streams.iter_mut() {
-            for (number, flying) in stream.flying.iter_mut() {
-                if turn.now.since(flying.sent) >= flying.timeout {
-                    flying.sent = turn.now;
-                    flying.timeout = flying.timeout + flying.timeout;
-                    let batch = flying.batch.clone();
-                    turn.send(*to, Message::Batch { number: *number, epoch, batch });
+            for (number, in_flight) in stream.in_flight.iter_mut() {
+                if ctx.now.since(in_flight.sent_at) >= in_flight.timeout {
+                    in_flight.sent_at = ctx.now;
+                    in_flight.timeout = in_flight.timeout + in_flight.timeout;
+                    let batch = in_flight.batch.clone();
+                    ctx.send(*to, Message::Batch { number: *number, epoch, batch });
                 }
             }
         }
-        self.offer_again(turn);
-        let streams = self.streams.values().any(|stream| !stream.is_through());
-        if !self.pending.is_empty() || streams || !self.releases.is_empty() {
-            turn.arm(Timer::Again, AGAIN);
+        self.retransmit_offers(ctx);
+        let streams = self.streams.values().any(|stream| !stream.is_complete());
+        if !self.pending.is_empty() || streams || !self.cleanup.is_empty() {
+            ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         }
     }
 }

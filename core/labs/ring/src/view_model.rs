@@ -4,7 +4,7 @@ use crate::Process;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_runtime::lab::View;
+use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
 
 /// The keys streamed between the nodes of one cluster.
@@ -24,12 +24,14 @@ pub fn final_transfers(session: &Session) -> Vec<Transfers> {
     session.final_views().filter_map(transfers).collect()
 }
 
-fn transfers(view: View<'_, Process>) -> Option<Transfers> {
-    let name = |node| String::from(view.site.table().get(node).map_or("", |entry| &*entry.short));
-    let streamed = view.counts()?.streamed.iter();
+fn transfers(view: LabView<'_, Process>) -> Option<Transfers> {
+    let name = |node| {
+        String::from(view.cluster.node_table().get(node).map_or("", |entry| &*entry.short_name))
+    };
+    let streamed = view.lab_metrics()?.streamed.iter();
     Some(Transfers {
-        cluster: view.site.name().into(),
-        nodes: view.site.nodes().map(name).collect(),
+        cluster: view.cluster.name().into(),
+        nodes: view.cluster.nodes().map(name).collect(),
         pairs: streamed.map(|(&(from, to), &keys)| (name(from), name(to), keys)).collect(),
     })
 }

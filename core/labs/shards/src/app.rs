@@ -1,212 +1,240 @@
 //! The replicated state machine. The controller and the data groups share one command type so that
 //! one Raft host can run both.
 
+use super::chunk::{InstalledShard, MigrationChunk};
 use super::configuration::{Configuration, ShardId};
-use super::controller::{Controller, Order, Refusal};
-use super::copy::{Installation, Piece};
-use super::data::{Call, Done, Lock, Stamp};
-use super::store::{Adoption, Founding, Parcel, Snapshot, Stepped, Store, Taken};
+use super::controller::{Controller, ControllerCommand, ControllerError};
+use super::data::{ClientRequest, ExecResult, MvccTimestamp, TxnLock};
+use super::store::{
+    ConfigTransition, GroupBootstrap, GroupStore, InstallResult, OutgoingShard, SnapshotRead,
+    TxnStepResult,
+};
 use alloc::rc::Rc;
 use serde::{Deserialize, Serialize};
-use shardlab_base::hash::{Fold, tagged};
+use shardlab_base::hash::{StableHasher, tagged};
 use shardlab_raft::{App, Index, Payload};
 use shardlab_runtime::client::Outcome;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Command {
-    Begin(Rc<Configuration>),
+pub enum ShardCommand {
+    InitController(Rc<Configuration>),
     /// A controller command and its unique ID.
-    Order(u64, Rc<Order>),
-    Found(Rc<Founding>),
-    Call(Rc<Call>),
+    Controller(u64, Rc<ControllerCommand>),
+    Bootstrap(Rc<GroupBootstrap>),
+    Client(Rc<ClientRequest>),
     /// Advances a group to the next configuration.
     Adopt(Rc<Configuration>),
-    Install(Rc<Piece>),
+    Install(Rc<MigrationChunk>),
     /// Deletes the source's copy of a migrated shard, identified by shard and epoch.
     Release(ShardId, u32),
     /// Commits the target to never accepting a cancelled migration.
-    Forgo(ShardId, u32),
+    AbortIncoming(ShardId, u32),
     /// Lets the source retain the shard once the target has aborted.
-    Keep(ShardId, u32),
+    AbortOutgoing(ShardId, u32),
     /// Drops versions that are invisible to reads at or after the timestamp.
-    Collect(Stamp),
+    CollectGarbage(MvccTimestamp),
 }
 
-tagged!(Command {
-    0 Begin(a),
-    1 Order(a, b),
-    2 Found(a),
-    3 Call(a),
+tagged!(ShardCommand {
+    0 InitController(a),
+    1 Controller(a, b),
+    2 Bootstrap(a),
+    3 Client(a),
     4 Adopt(a),
     5 Install(a),
     6 Release(a, b),
-    7 Forgo(a, b),
-    8 Keep(a, b),
-    9 Collect(a),
+    7 AbortIncoming(a, b),
+    8 AbortOutgoing(a, b),
+    9 CollectGarbage(a),
 });
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Happened {
+pub enum ApplyResult {
     /// The command was a duplicate or stale.
-    Nothing,
+    NoOp,
     Configured(Rc<Configuration>),
-    Refused(Rc<Order>, Refusal),
-    Founded(Rc<Founding>),
-    Done {
+    Rejected(Rc<ControllerCommand>, ControllerError),
+    Bootstrapped(Rc<GroupBootstrap>),
+    Executed {
         shard: ShardId,
         /// The outcome came from the deduplication table.
-        again: bool,
+        is_duplicate: bool,
         outcome: Outcome,
     },
     NotServed(ShardId),
-    Adopted(Rc<Adoption>),
+    Adopted(Rc<ConfigTransition>),
     /// The target now serves the shard.
-    Installed(Rc<Installation>),
-    Copied(Rc<Piece>),
+    Installed(Rc<InstalledShard>),
+    Copied(Rc<MigrationChunk>),
     /// The flag is set if the source was still serving the shard (planted bug).
-    Released(Rc<Parcel>, bool),
-    Forgone(ShardId, u32),
+    Released(Rc<OutgoingShard>, bool),
+    IncomingAborted(ShardId, u32),
     /// The flag is set if the source had stopped serving and now resumes.
-    Kept(ShardId, u32, bool),
+    OutgoingAborted(ShardId, u32, bool),
     /// Verification failed on this final chunk; the copy restarts.
-    Differs(Rc<Piece>),
-    Read(Rc<Snapshot>),
+    ChecksumMismatch(Rc<MigrationChunk>),
+    Read(Rc<SnapshotRead>),
     /// GC horizon and number of versions dropped.
-    Collected(Stamp, u64),
-    Stepped(Rc<Stepped>),
+    Collected(MvccTimestamp, u64),
+    TxnStep(Rc<TxnStepResult>),
     /// The request was blocked by this lock.
-    Locked(Rc<Lock>),
+    Locked(Rc<TxnLock>),
 }
 
-tagged!(Happened {
-    0 Nothing,
+tagged!(ApplyResult {
+    0 NoOp,
     1 Configured(a),
-    2 Refused(a, b),
-    3 Founded(a),
-    4 Done { shard, again, outcome },
+    2 Rejected(a, b),
+    3 Bootstrapped(a),
+    4 Executed { shard, is_duplicate, outcome },
     5 NotServed(a),
     6 Adopted(a),
     7 Installed(a),
     8 Released(a, b),
     9 Copied(a),
-    10 Forgone(a, b),
-    11 Kept(a, b, c),
-    12 Differs(a),
+    10 IncomingAborted(a, b),
+    11 OutgoingAborted(a, b, c),
+    12 ChecksumMismatch(a),
     13 Read(a),
     14 Collected(a, b),
-    15 Stepped(a),
+    15 TxnStep(a),
     16 Locked(a),
 });
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct State {
+pub struct ReplicaState {
     /// Empty in data groups.
     pub controller: Controller,
     /// Empty in the controller group.
-    pub store: Store,
+    pub store: GroupStore,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Shards;
+pub struct ShardsApp;
 
-impl Payload for Shards {
-    type Command = Command;
-    type State = Rc<State>;
+impl Payload for ShardsApp {
+    type Command = ShardCommand;
+    type State = Rc<ReplicaState>;
 
-    fn command_bytes(command: &Command) -> u64 {
+    fn command_bytes(command: &ShardCommand) -> u64 {
         match command {
-            Command::Begin(it) | Command::Adopt(it) => it.bytes(),
-            Command::Order(..) => 64,
+            ShardCommand::InitController(it) | ShardCommand::Adopt(it) => it.bytes(),
+            ShardCommand::Controller(..) => 64,
             // Preloaded data is not charged to the log.
-            Command::Found(it) => it.first.bytes(),
-            Command::Call(call) => 12 + call.bytes(),
-            Command::Install(piece) => 16 + piece.bytes(),
-            Command::Release(..) | Command::Forgo(..) | Command::Keep(..) | Command::Collect(_) => {
-                8
-            }
+            ShardCommand::Bootstrap(it) => it.initial_config.bytes(),
+            ShardCommand::Client(call) => 12 + call.bytes(),
+            ShardCommand::Install(chunk) => 16 + chunk.bytes(),
+            ShardCommand::Release(..)
+            | ShardCommand::AbortIncoming(..)
+            | ShardCommand::AbortOutgoing(..)
+            | ShardCommand::CollectGarbage(_) => 8,
         }
     }
 
-    fn state_bytes(state: &Rc<State>) -> u64 {
+    fn state_bytes(state: &Rc<ReplicaState>) -> u64 {
         let configurations = state.controller.after(0).iter().map(|it| it.bytes());
         state.store.bytes() + configurations.sum::<u64>()
     }
 
-    fn state_digest(state: &Rc<State>) -> u64 {
-        Fold::of(&(state.store.digest(), state.controller.after(0).len()))
+    fn state_digest(state: &Rc<ReplicaState>) -> u64 {
+        StableHasher::of(&(state.store.digest(), state.controller.after(0).len()))
     }
 }
 
-impl App for Shards {
-    type Output = Happened;
-    type Rules = ();
+impl App for ShardsApp {
+    type Output = ApplyResult;
+    type Options = ();
 
-    fn fresh() -> Rc<State> {
+    fn initial_state() -> Rc<ReplicaState> {
         Rc::default()
     }
 
-    fn apply(state: &mut Rc<State>, _: Index, command: &Command, (): &()) -> Happened {
-        let State { controller, store } = Rc::make_mut(state);
-        let configured = |order: &Rc<Order>, result| match result {
-            Ok(next) => Happened::Configured(next),
+    fn apply(
+        state: &mut Rc<ReplicaState>,
+        _: Index,
+        command: &ShardCommand,
+        (): &(),
+    ) -> ApplyResult {
+        let ReplicaState { controller, store } = Rc::make_mut(state);
+        let configured = |order: &Rc<ControllerCommand>, result| match result {
+            Ok(next) => ApplyResult::Configured(next),
             // Deferred, duplicate and stale automatic commands are not user errors.
-            Err(Refusal::Early | Refusal::Again | Refusal::Changed) => Happened::Nothing,
-            Err(why) => Happened::Refused(order.clone(), why),
+            Err(
+                ControllerError::GroupNotReady
+                | ControllerError::Duplicate
+                | ControllerError::StaleEpoch,
+            ) => ApplyResult::NoOp,
+            Err(error) => ApplyResult::Rejected(order.clone(), error),
         };
         match command {
-            Command::Begin(first) => match controller.found(first) {
-                Ok(first) => Happened::Configured(first),
-                Err(_) => Happened::Nothing,
+            ShardCommand::InitController(first) => match controller.bootstrap(first) {
+                Ok(first) => ApplyResult::Configured(first),
+                Err(_) => ApplyResult::NoOp,
             },
-            Command::Order(number, order) => configured(order, controller.order(*number, order)),
-            Command::Found(founding) => match store.found(founding) {
-                true => Happened::Founded(founding.clone()),
-                false => Happened::Nothing,
-            },
-            Command::Call(call) => {
-                let done = match (&call.step, call.at.filter(|_| call.what.verb.reads())) {
-                    (Some(step), _) => store.step(call, step),
-                    (None, Some(at)) => {
-                        let read = store.read(call, at).map(Rc::new);
-                        read.map_or_else(Happened::NotServed, Happened::Read)
-                    }
-                    (None, None) => called(store.call(call)),
-                };
-                store.unless_locked(call, done)
+            ShardCommand::Controller(number, order) => {
+                configured(order, controller.execute(*number, order))
             }
-            Command::Collect(horizon) => Happened::Collected(*horizon, store.collect(*horizon)),
-            Command::Adopt(next) => match store.adopt(next) {
-                Some(adoption) => Happened::Adopted(Rc::new(adoption)),
-                None => Happened::Nothing,
+            ShardCommand::Bootstrap(bootstrap) => match store.init(bootstrap) {
+                true => ApplyResult::Bootstrapped(bootstrap.clone()),
+                false => ApplyResult::NoOp,
             },
-            Command::Install(piece) => match store.install(piece) {
-                Some(Taken::Installed(it)) => Happened::Installed(Rc::new(it)),
-                Some(Taken::Copied) => Happened::Copied(piece.clone()),
-                Some(Taken::Differs) => Happened::Differs(piece.clone()),
-                None => Happened::Nothing,
+            ShardCommand::Client(call) => {
+                let done =
+                    match (&call.step, call.timestamp.filter(|_| call.operation.verb.is_read())) {
+                        (Some(step), _) => store.step(call, step),
+                        (None, Some(at)) => {
+                            let read = store.read_at(call, at).map(Rc::new);
+                            read.map_or_else(ApplyResult::NotServed, ApplyResult::Read)
+                        }
+                        (None, None) => to_apply_result(store.call(call)),
+                    };
+                store.check_read_locks(call, done)
+            }
+            ShardCommand::CollectGarbage(horizon) => {
+                ApplyResult::Collected(*horizon, store.collect_garbage(*horizon))
+            }
+            ShardCommand::Adopt(next) => match store.adopt(next) {
+                Some(adoption) => ApplyResult::Adopted(Rc::new(adoption)),
+                None => ApplyResult::NoOp,
             },
-            Command::Release(shard, number) => match store.release(*shard, *number) {
-                Some((parcel, stops)) => Happened::Released(parcel, stops),
-                None => Happened::Nothing,
+            ShardCommand::Install(chunk) => match store.install(chunk) {
+                Some(InstallResult::Installed(it)) => ApplyResult::Installed(Rc::new(it)),
+                Some(InstallResult::Copied) => ApplyResult::Copied(chunk.clone()),
+                Some(InstallResult::ChecksumMismatch) => {
+                    ApplyResult::ChecksumMismatch(chunk.clone())
+                }
+                None => ApplyResult::NoOp,
             },
-            Command::Forgo(shard, number) => match store.forgo(*shard, *number) {
-                true => Happened::Forgone(*shard, *number),
-                false => Happened::Nothing,
+            ShardCommand::Release(shard, number) => match store.release(*shard, *number) {
+                Some((outgoing, stops)) => ApplyResult::Released(outgoing, stops),
+                None => ApplyResult::NoOp,
             },
-            Command::Keep(shard, number) => match store.keep(*shard, *number) {
-                Some(starts) => Happened::Kept(*shard, *number, starts),
-                None => Happened::Nothing,
-            },
+            ShardCommand::AbortIncoming(shard, number) => {
+                match store.abort_incoming(*shard, *number) {
+                    true => ApplyResult::IncomingAborted(*shard, *number),
+                    false => ApplyResult::NoOp,
+                }
+            }
+            ShardCommand::AbortOutgoing(shard, number) => {
+                match store.abort_outgoing(*shard, *number) {
+                    Some(starts) => ApplyResult::OutgoingAborted(*shard, *number, starts),
+                    None => ApplyResult::NoOp,
+                }
+            }
         }
     }
 }
 
-fn called(result: Result<(ShardId, Done), ShardId>) -> Happened {
+fn to_apply_result(result: Result<(ShardId, ExecResult), ShardId>) -> ApplyResult {
     match result {
-        Ok((shard, Done::Now(outcome))) => Happened::Done { shard, again: false, outcome },
-        Ok((shard, Done::Before(outcome))) => Happened::Done { shard, again: true, outcome },
-        Ok((_, Done::Stale)) => Happened::Nothing,
-        Ok((_, Done::Locked(lock))) => Happened::Locked(lock),
-        Err(shard) => Happened::NotServed(shard),
+        Ok((shard, ExecResult::Executed(outcome))) => {
+            ApplyResult::Executed { shard, is_duplicate: false, outcome }
+        }
+        Ok((shard, ExecResult::Duplicate(outcome))) => {
+            ApplyResult::Executed { shard, is_duplicate: true, outcome }
+        }
+        Ok((_, ExecResult::Stale)) => ApplyResult::NoOp,
+        Ok((_, ExecResult::Locked(lock))) => ApplyResult::Locked(lock),
+        Err(shard) => ApplyResult::NotServed(shard),
     }
 }

@@ -16,7 +16,7 @@ pub enum Bug {
     /// The source deletes a shard without waiting for the acknowledgement.
     DeleteEarly = 4,
     /// A dual write is acknowledged before the target commits it.
-    EarlyDouble = 5,
+    EarlyDualWrite = 5,
     /// Cutover happens before the write stream is drained.
     CutStream = 6,
     /// A split drops the right half's deduplication table.
@@ -45,7 +45,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     ),
     (Bug::DeleteEarly, "delete-early", "an old owner deletes a shard as soon as it has sent it"),
     (
-        Bug::EarlyDouble,
+        Bug::EarlyDualWrite,
         "early-double",
         "a write that is to be done by both owners counts as done once it was sent to the new one",
     ),
@@ -83,16 +83,16 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
 ];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Bugs(u16);
+pub struct BugSet(u16);
 
-impl Bugs {
+impl BugSet {
     #[must_use]
     pub fn of(bugs: &[Bug]) -> Self {
         Self(bugs.iter().fold(0, |all, bug| all | 1 << *bug as u16))
     }
 
     #[must_use]
-    pub fn has(self, bug: Bug) -> bool {
+    pub fn contains(self, bug: Bug) -> bool {
         self.0 & 1 << bug as u16 != 0
     }
 }

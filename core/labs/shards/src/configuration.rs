@@ -1,10 +1,10 @@
 //! Configurations: the assignment of shards to groups and of groups to nodes.
 
-use super::estate::Estate;
-use super::region::apart::Ground;
-use super::region::balance::Spread;
-use super::region::plan::Cause;
-use super::region::table::Table;
+use super::region::balance::LoadStats;
+use super::region::placement_driver::MoveCause;
+use super::region::plan::SplitCause;
+use super::region::table::RegionTable;
+use super::topology::Topology;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -13,15 +13,15 @@ use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 use shardlab_placement::rebalance::{Member, rebalance};
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::client::Verb;
+use shardlab_runtime::client::OpKind;
 use shardlab_storage::Key;
 
 /// The controller's group ID. Data groups start at 1.
 pub const CONTROLLER: GroupId = GroupId(0);
 
-pub const CONFIGURATIONS: usize = 50;
+pub const CONFIG_BATCH_SIZE: usize = 50;
 
-pub const SHARDS_MAX: u64 = 1_000;
+pub const MAX_SHARDS: u64 = 1_000;
 
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
@@ -31,7 +31,7 @@ pub struct ShardId(pub u16);
 impl ShardId {
     /// Divides the hash space into `count` equal ranges.
     #[must_use]
-    pub fn of(key: &Key, count: usize) -> Self {
+    pub fn for_key(key: &Key, count: usize) -> Self {
         Self(((u128::from(key.position()) * count as u128) >> 64) as u16)
     }
 
@@ -42,7 +42,7 @@ impl ShardId {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Group {
+pub struct ReplicaGroup {
     pub id: GroupId,
     /// Relative weight in percent; 0 until the group is ready.
     pub capacity: u32,
@@ -52,8 +52,8 @@ pub struct Group {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Reason {
-    Founded,
+pub enum ConfigChange {
+    Initial,
     /// A group joined with zero capacity.
     Join(GroupId),
     /// A joined group elected a leader and receives its share.
@@ -69,22 +69,22 @@ pub enum Reason {
     /// Migration rate limit in bytes per second.
     Throttle(Option<u64>),
     /// The original region and its new right half.
-    Split(ShardId, ShardId, Cause),
+    Split(ShardId, ShardId, SplitCause),
     /// The second region is absorbed by the first.
     Merge(ShardId, ShardId),
-    Relieve(ShardId, GroupId, Spread),
+    BalanceLoad(ShardId, GroupId, LoadStats),
     /// Carries the source and target group sizes in bytes.
-    Level(ShardId, GroupId, [u64; 2]),
+    BalanceSize(ShardId, GroupId, [u64; 2]),
     /// A region moves to its neighbour's group in preparation for a merge.
-    Gather(ShardId, GroupId),
+    Colocate(ShardId, GroupId),
     /// Carries the source and target nodes.
-    Replace(GroupId, [NodeId; 2], Ground),
+    MoveReplica(GroupId, [NodeId; 2], MoveCause),
     /// `false` undrains the node.
     Drain(NodeId, bool),
 }
 
-tagged!(Reason {
-    0 Founded,
+tagged!(ConfigChange {
+    0 Initial,
     1 Join(a),
     2 Leave(a),
     3 Move(a, b),
@@ -96,41 +96,41 @@ tagged!(Reason {
     9 Throttle(a),
     10 Split(a, b, c),
     11 Merge(a, b),
-    12 Relieve(a, b, c),
-    13 Gather(a, b),
-    14 Level(a, b, c),
-    15 Replace(a, b, c),
+    12 BalanceLoad(a, b, c),
+    13 Colocate(a, b),
+    14 BalanceSize(a, b, c),
+    15 MoveReplica(a, b, c),
     16 Drain(a, b),
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Configuration {
     /// Consecutive configuration number, starting at 1.
-    pub number: u32,
-    pub reason: Reason,
+    pub epoch: u32,
+    pub reason: ConfigChange,
     /// Indexed by shard ID; `None` for merged-away regions.
     pub owners: Rc<[Option<GroupId>]>,
-    pub groups: Rc<[Group]>,
+    pub groups: Rc<[ReplicaGroup]>,
     /// Range boundaries; `None` under hash sharding.
-    pub regions: Option<Rc<Table>>,
-    pub estate: Estate,
+    pub regions: Option<Rc<RegionTable>>,
+    pub topology: Topology,
 }
 
 /// Absent optional fields are not hashed, to keep trace hashes stable.
 impl Hash for Configuration {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.number, self.reason, &self.owners, &self.groups).hash(state);
+        (self.epoch, self.reason, &self.owners, &self.groups).hash(state);
         if let Some(regions) = &self.regions {
             regions.hash(state);
         }
-        self.estate.hash(state);
+        self.topology.hash(state);
     }
 }
 
 impl Configuration {
     #[must_use]
-    pub fn scatters(&self, verb: Verb) -> bool {
-        matches!(verb, Verb::Scan(_)) && self.regions.is_none() && self.groups.len() > 1
+    pub fn needs_scatter(&self, verb: OpKind) -> bool {
+        matches!(verb, OpKind::Scan(_)) && self.regions.is_none() && self.groups.len() > 1
     }
 
     #[must_use]
@@ -139,7 +139,7 @@ impl Configuration {
     }
 
     #[must_use]
-    pub fn group(&self, id: GroupId) -> Option<&Group> {
+    pub fn group(&self, id: GroupId) -> Option<&ReplicaGroup> {
         // Fast path: IDs match positions until a group leaves.
         let guess = self.groups.get((id.0 as usize).wrapping_sub(1));
         guess.into_iter().chain(&*self.groups).find(|group| group.id == id)
@@ -149,7 +149,7 @@ impl Configuration {
     pub fn shard(&self, key: &Key) -> ShardId {
         match &self.regions {
             Some(regions) => regions.region(key.text()),
-            None => ShardId::of(key, self.owners.len()),
+            None => ShardId::for_key(key, self.owners.len()),
         }
     }
 
@@ -161,7 +161,7 @@ impl Configuration {
     }
 
     #[must_use]
-    pub fn in_order(&self) -> Vec<ShardId> {
+    pub fn shards_in_key_order(&self) -> Vec<ShardId> {
         match &self.regions {
             Some(regions) => regions.regions().collect(),
             None => self.shards().collect(),
@@ -169,7 +169,7 @@ impl Configuration {
     }
 
     #[must_use]
-    pub fn rebalanced(&self, groups: &[Group]) -> Rc<[Option<GroupId>]> {
+    pub fn rebalanced(&self, groups: &[ReplicaGroup]) -> Rc<[Option<GroupId>]> {
         let shards: Vec<ShardId> = self.shards().collect();
         let owners: Vec<Option<GroupId>> = shards.iter().map(|it| self.owner(*it)).collect();
         let mut all = self.owners.to_vec();
@@ -182,12 +182,12 @@ impl Configuration {
     /// Ownership changes in `next`, as (shard, source, target).
     pub fn moves(&self, next: &Self) -> Vec<(ShardId, Option<GroupId>, Option<GroupId>)> {
         let change = |shard| (shard, self.owner(shard), next.owner(shard));
-        let stays = |shard: &ShardId| next.regions.is_none() || next.owner(*shard).is_some();
-        self.shards().filter(stays).map(change).filter(|(_, from, to)| from != to).collect()
+        let survives = |shard: &ShardId| next.regions.is_none() || next.owner(*shard).is_some();
+        self.shards().filter(survives).map(change).filter(|(_, from, to)| from != to).collect()
     }
 
     #[must_use]
-    pub fn members(groups: &[Group]) -> Vec<Member<GroupId>> {
+    pub fn members(groups: &[ReplicaGroup]) -> Vec<Member<GroupId>> {
         groups.iter().map(|it| Member { group: it.id, capacity: it.capacity }).collect()
     }
 
@@ -195,6 +195,6 @@ impl Configuration {
     pub fn bytes(&self) -> u64 {
         let groups: u64 = self.groups.iter().map(|it| 8 + 4 * it.machines.len() as u64).sum();
         let regions = self.regions.as_ref().map_or(0, |it| it.bytes());
-        8 + 4 * self.owners.len() as u64 + groups + regions + self.estate.bytes()
+        8 + 4 * self.owners.len() as u64 + groups + regions + self.topology.bytes()
     }
 }

@@ -12,12 +12,12 @@ mod regions;
 #[cfg(test)]
 mod tests;
 
-use super::configuration::{Configuration, Group, Reason, ShardId};
-use super::estate::Zones;
-use super::pace::last_move;
-use super::region::apart::Ground;
-use super::region::balance::Spread;
-use super::region::plan::Cause;
+use super::configuration::{ConfigChange, Configuration, ReplicaGroup, ShardId};
+use super::migration_control::last_move;
+use super::region::balance::LoadStats;
+use super::region::placement_driver::MoveCause;
+use super::region::plan::SplitCause;
+use super::topology::FailureDomains;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -27,57 +27,57 @@ use shardlab_base::hash::tagged;
 use shardlab_raft::host::GroupId;
 
 /// Includes groups that have left.
-pub const GROUPS_MAX: usize = 200;
-const CONFIGURATIONS_MAX: usize = 10_000;
+pub const MAX_GROUPS: usize = 200;
+const MAX_CONFIGURATIONS: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Which {
+pub enum GroupSelector {
     Group(GroupId),
     /// The group created when this node joined.
     Home(NodeId),
 }
 
-tagged!(Which { 0 Group(a), 1 Home(a) });
+tagged!(GroupSelector { 0 Group(a), 1 Home(a) });
 
 /// See `ConfigChange` for the meaning of the payloads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Order {
+pub enum ControllerCommand {
     /// Adds a group, spread across failure domains on the nodes with the fewest replicas.
     Join {
-        which: Which,
+        selector: GroupSelector,
         /// Relative weight in percent.
         capacity: u32,
         replicas: u32,
         /// Candidate nodes.
         machines: Rc<[NodeId]>,
-        zones: Zones,
+        zones: FailureDomains,
     },
     Ready(GroupId),
-    Leave(Which),
+    Leave(GroupSelector),
     Move(ShardId, GroupId),
     NewDisk(NodeId, u64),
     Cancel(ShardId),
     Pause(ShardId),
     Resume(ShardId),
     Throttle(Option<u64>),
-    Split(Rc<str>, Cause),
+    Split(Rc<str>, SplitCause),
     /// Merges the key's region into its left neighbour.
     Merge(Rc<str>),
-    Relieve(ShardId, GroupId, Spread),
-    Level(ShardId, GroupId, [u64; 2]),
-    Gather(ShardId, GroupId),
-    Replace(GroupId, [NodeId; 2], Ground),
+    BalanceLoad(ShardId, GroupId, LoadStats),
+    BalanceSize(ShardId, GroupId, [u64; 2]),
+    Colocate(ShardId, GroupId),
+    MoveReplica(GroupId, [NodeId; 2], MoveCause),
     Drain(NodeId, bool),
     /// Moves the region that contains the key at apply time.
-    Lay(Rc<str>, GroupId),
+    MoveKey(Rc<str>, GroupId),
     /// Runs the inner command only if the epoch is still current.
-    If(u32, Rc<Self>),
+    IfEpoch(u32, Rc<Self>),
     /// Runs the inner command on the region that contains the key at apply time.
-    Of(Rc<str>, Rc<Self>),
+    ForKey(Rc<str>, Rc<Self>),
 }
 
-tagged!(Order {
-    0 Join { which, capacity, replicas, machines, zones },
+tagged!(ControllerCommand {
+    0 Join { selector, capacity, replicas, machines, zones },
     1 Leave(a),
     2 Move(a, b),
     3 Ready(a),
@@ -88,66 +88,68 @@ tagged!(Order {
     8 Throttle(a),
     9 Split(a, b),
     10 Merge(a),
-    11 Relieve(a, b, c),
-    12 Gather(a, b),
-    13 Lay(a, b),
-    14 If(a, b),
-    15 Of(a, b),
-    16 Level(a, b, c),
-    17 Replace(a, b, c),
+    11 BalanceLoad(a, b, c),
+    12 Colocate(a, b),
+    13 MoveKey(a, b),
+    14 IfEpoch(a, b),
+    15 ForKey(a, b),
+    16 BalanceSize(a, b, c),
+    17 MoveReplica(a, b, c),
     18 Drain(a, b),
 });
 
 /// Of two commands with the same subject, the one issued later wins.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum About {
+enum CommandSubject {
     Group(GroupId),
     Shard(ShardId),
-    Pace(Option<ShardId>),
+    MigrationControl(Option<ShardId>),
     Key(Rc<str>),
     Machine(NodeId),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
-pub enum Refusal {
-    Again = 0,
-    Member = 1,
-    NoMember = 2,
-    Last = 3,
+pub enum ControllerError {
+    Duplicate = 0,
+    AlreadyMember = 1,
+    UnknownGroup = 2,
+    LastGroup = 3,
     /// The shard does not exist or is already on the target.
-    Nothing = 4,
-    Full = 5,
-    Late = 6,
+    InvalidShard = 4,
+    LimitReached = 5,
+    Superseded = 6,
     /// The command stays pending until the joining group has a leader.
-    Early = 7,
-    Edge = 8,
-    Apart = 9,
-    Hashed = 10,
-    Changed = 11,
+    GroupNotReady = 7,
+    InvalidBoundary = 8,
+    NotColocated = 9,
+    HashSharded = 10,
+    StaleEpoch = 11,
     /// The shard has not moved since its creation or last split, merge or cancellation.
-    Unmoved = 12,
-    Same = 13,
+    NoMigration = 12,
+    Unchanged = 13,
 }
 
-impl Refusal {
+impl ControllerError {
     #[must_use]
-    pub fn words(self) -> &'static str {
+    pub fn message(self) -> &'static str {
         match self {
-            Self::Again => "that was done before",
-            Self::Member => "that group takes part already",
-            Self::NoMember => "no such group takes part",
-            Self::Last => "it is the last group, and the shards must lie somewhere",
-            Self::Nothing => "the shard lies there, or there is no such shard",
-            Self::Full => "there are too many groups or configurations",
-            Self::Early => "the group has no leader yet",
-            Self::Edge => "no region can be cut or joined there",
-            Self::Apart => "the regions lie in two groups: move one of them first",
-            Self::Hashed => "only regions are cut and joined, and here keys go by their hashes",
-            Self::Changed => "it was decided by another configuration",
-            Self::Unmoved => "there is no move of that shard to cancel",
-            Self::Same => "that is so already",
-            Self::Late => "a later order about the same was carried out before",
+            Self::Duplicate => "that was done before",
+            Self::AlreadyMember => "that group takes part already",
+            Self::UnknownGroup => "no such group takes part",
+            Self::LastGroup => "it is the last group, and the shards must lie somewhere",
+            Self::InvalidShard => "the shard lies there, or there is no such shard",
+            Self::LimitReached => "there are too many groups or configurations",
+            Self::GroupNotReady => "the group has no leader yet",
+            Self::InvalidBoundary => "no region can be cut or joined there",
+            Self::NotColocated => "the regions lie in two groups: move one of them first",
+            Self::HashSharded => {
+                "only regions are cut and joined, and here keys go by their hashes"
+            }
+            Self::StaleEpoch => "it was decided by another configuration",
+            Self::NoMigration => "there is no move of that shard to cancel",
+            Self::Unchanged => "that is so already",
+            Self::Superseded => "a later order about the same was carried out before",
         }
     }
 }
@@ -156,17 +158,20 @@ impl Refusal {
 pub struct Controller {
     configurations: Vec<Rc<Configuration>>,
     /// IDs of executed or rejected commands.
-    done: Vec<u64>,
+    processed: Vec<u64>,
     /// Highest operator command ID per subject.
-    latest: BTreeMap<About, u64>,
+    latest_by_subject: BTreeMap<CommandSubject, u64>,
     /// Every group that ever joined, with its capacity once ready.
-    groups: BTreeMap<GroupId, Group>,
+    groups: BTreeMap<GroupId, ReplicaGroup>,
 }
 
 impl Controller {
-    pub fn found(&mut self, first: &Rc<Configuration>) -> Result<Rc<Configuration>, Refusal> {
+    pub fn bootstrap(
+        &mut self,
+        first: &Rc<Configuration>,
+    ) -> Result<Rc<Configuration>, ControllerError> {
         if !self.configurations.is_empty() {
-            return Err(Refusal::Again);
+            return Err(ControllerError::Duplicate);
         }
         for group in first.groups.iter() {
             self.groups.insert(group.id, group.clone());
@@ -181,182 +186,210 @@ impl Controller {
     }
 
     #[must_use]
-    pub fn after(&self, number: u32) -> &[Rc<Configuration>] {
-        self.configurations.get(number as usize..).unwrap_or_default()
+    pub fn after(&self, epoch: u32) -> &[Rc<Configuration>] {
+        self.configurations.get(epoch as usize..).unwrap_or_default()
     }
 
     #[must_use]
-    pub fn has_done(&self, number: u64) -> bool {
-        self.done.contains(&number)
+    pub fn has_processed(&self, id: u64) -> bool {
+        self.processed.contains(&id)
     }
 
     /// The subject of an operator command. IDs of such commands increase with time.
-    fn about(&self, order: &Order) -> Option<About> {
+    fn subject(&self, order: &ControllerCommand) -> Option<CommandSubject> {
         match order {
-            Order::Join { which, .. } | Order::Leave(which) => self.find(*which).map(About::Group),
-            Order::Move(shard, _) | Order::Cancel(shard) => Some(About::Shard(*shard)),
-            Order::Pause(shard) | Order::Resume(shard) => Some(About::Pace(Some(*shard))),
-            Order::Throttle(_) => Some(About::Pace(None)),
-            Order::Drain(machine, _) => Some(About::Machine(*machine)),
-            Order::Split(key, _) | Order::Merge(key) => Some(About::Key(key.clone())),
-            Order::Ready(_)
-            | Order::NewDisk(..)
-            | Order::Relieve(..)
-            | Order::Level(..)
-            | Order::Gather(..)
-            | Order::Replace(..)
-            | Order::Lay(..)
-            | Order::Of(..)
-            | Order::If(..) => None,
+            ControllerCommand::Join { selector: which, .. } | ControllerCommand::Leave(which) => {
+                self.resolve_group(*which).map(CommandSubject::Group)
+            }
+            ControllerCommand::Move(shard, _) | ControllerCommand::Cancel(shard) => {
+                Some(CommandSubject::Shard(*shard))
+            }
+            ControllerCommand::Pause(shard) | ControllerCommand::Resume(shard) => {
+                Some(CommandSubject::MigrationControl(Some(*shard)))
+            }
+            ControllerCommand::Throttle(_) => Some(CommandSubject::MigrationControl(None)),
+            ControllerCommand::Drain(machine, _) => Some(CommandSubject::Machine(*machine)),
+            ControllerCommand::Split(key, _) | ControllerCommand::Merge(key) => {
+                Some(CommandSubject::Key(key.clone()))
+            }
+            ControllerCommand::Ready(_)
+            | ControllerCommand::NewDisk(..)
+            | ControllerCommand::BalanceLoad(..)
+            | ControllerCommand::BalanceSize(..)
+            | ControllerCommand::Colocate(..)
+            | ControllerCommand::MoveReplica(..)
+            | ControllerCommand::MoveKey(..)
+            | ControllerCommand::ForKey(..)
+            | ControllerCommand::IfEpoch(..) => None,
         }
     }
 
     /// Executes a command at most once; `number` is its unique ID.
     #[cold]
-    pub fn order(&mut self, number: u64, order: &Order) -> Result<Rc<Configuration>, Refusal> {
-        let last = self.last().cloned().ok_or(Refusal::NoMember)?;
-        if self.has_done(number) {
-            return Err(Refusal::Again);
+    pub fn execute(
+        &mut self,
+        number: u64,
+        execute: &ControllerCommand,
+    ) -> Result<Rc<Configuration>, ControllerError> {
+        let last = self.last().cloned().ok_or(ControllerError::UnknownGroup)?;
+        if self.has_processed(number) {
+            return Err(ControllerError::Duplicate);
         }
         // IDs of automatic commands are hashes and carry no order.
-        let is_own = matches!(order, Order::If(..));
-        let order = match order {
-            Order::If(seen, order) if *seen == last.number => order,
-            Order::If(..) => {
-                self.done.push(number);
-                return Err(Refusal::Changed);
+        let is_automatic = matches!(execute, ControllerCommand::IfEpoch(..));
+        let execute = match execute {
+            ControllerCommand::IfEpoch(seen, execute) if *seen == last.epoch => execute,
+            ControllerCommand::IfEpoch(..) => {
+                self.processed.push(number);
+                return Err(ControllerError::StaleEpoch);
             }
-            order => order,
+            execute => execute,
         };
-        let order = &last.meant(order);
-        if self.is_early(&last, order) {
-            return Err(Refusal::Early);
+        let execute = &last.resolve_key(execute);
+        if self.must_wait(&last, execute) {
+            return Err(ControllerError::GroupNotReady);
         }
-        self.done.push(number);
-        if self.configurations.len() >= CONFIGURATIONS_MAX {
-            return Err(Refusal::Full);
+        self.processed.push(number);
+        if self.configurations.len() >= MAX_CONFIGURATIONS {
+            return Err(ControllerError::LimitReached);
         }
-        if let Some(about) = self.about(order).filter(|_| !is_own) {
+        if let Some(subject) = self.subject(execute).filter(|_| !is_automatic) {
             // The command was delayed, for example by a partition.
-            if *self.latest.entry(about.clone()).or_default() > number {
-                return Err(Refusal::Late);
+            if *self.latest_by_subject.entry(subject.clone()).or_default() > number {
+                return Err(ControllerError::Superseded);
             }
-            self.latest.insert(about, number);
+            self.latest_by_subject.insert(subject, number);
         }
-        let (mut regions, mut estate) = (last.regions.clone(), last.estate.clone());
-        let (reason, groups, owners) = match order {
-            Order::Join { which, capacity, replicas, machines, zones } => {
-                let group = self.joins(&last, *which, *capacity, (*replicas, machines, zones))?;
-                estate.zones = zones.clone();
+        let (mut regions, mut topology) = (last.regions.clone(), last.topology.clone());
+        let (reason, groups, owners) = match execute {
+            ControllerCommand::Join { selector: which, capacity, replicas, machines, zones } => {
+                let group =
+                    self.register_group(&last, *which, *capacity, (*replicas, machines, zones))?;
+                topology.zones = zones.clone();
                 let id = group.id;
                 let mut groups = last.groups.to_vec();
-                groups.push(Group { capacity: 0, ..group });
-                (Reason::Join(id), groups.into(), last.owners.clone())
+                groups.push(ReplicaGroup { capacity: 0, ..group });
+                (ConfigChange::Join(id), groups.into(), last.owners.clone())
             }
-            Order::Ready(id) => {
+            ControllerCommand::Ready(id) => {
                 let capacity = self.groups.get(id).map_or(0, |group| group.capacity);
                 let mut groups = last.groups.to_vec();
-                let waits = |group: &&mut Group| group.id == *id && group.capacity == 0;
-                groups.iter_mut().find(waits).ok_or(Refusal::Member)?.capacity = capacity;
-                let owners = self.shared_out(&last, &groups);
-                (Reason::Ready(*id), groups.into(), owners)
+                let is_pending = |group: &&mut ReplicaGroup| group.id == *id && group.capacity == 0;
+                groups
+                    .iter_mut()
+                    .find(is_pending)
+                    .ok_or(ControllerError::AlreadyMember)?
+                    .capacity = capacity;
+                let owners = self.rebalance_ready(&last, &groups);
+                (ConfigChange::Ready(*id), groups.into(), owners)
             }
-            Order::Leave(which) => {
-                let id = self.find(*which).filter(|id| last.group(*id).is_some());
-                let id = id.ok_or(Refusal::NoMember)?;
+            ControllerCommand::Leave(which) => {
+                let id = self.resolve_group(*which).filter(|id| last.group(*id).is_some());
+                let id = id.ok_or(ControllerError::UnknownGroup)?;
                 let rest = last.groups.iter().filter(|group| group.id != id);
-                let groups: Vec<Group> = rest.cloned().collect();
+                let groups: Vec<ReplicaGroup> = rest.cloned().collect();
                 if groups.iter().all(|group| group.capacity == 0) {
-                    return Err(Refusal::Last);
+                    return Err(ControllerError::LastGroup);
                 }
                 let owners = last.rebalanced(&groups);
-                (Reason::Leave(id), groups.into(), owners)
+                (ConfigChange::Leave(id), groups.into(), owners)
             }
-            Order::Move(shard, to) => {
-                last.group(*to).ok_or(Refusal::NoMember)?;
+            ControllerCommand::Move(shard, to) => {
+                last.group(*to).ok_or(ControllerError::UnknownGroup)?;
                 if last.owner(*shard).is_none_or(|owner| owner == *to) {
-                    return Err(Refusal::Nothing);
+                    return Err(ControllerError::InvalidShard);
                 }
                 let mut owners = last.owners.to_vec();
                 owners[shard.index()] = Some(*to);
-                (Reason::Move(*shard, *to), last.groups.clone(), owners.into())
+                (ConfigChange::Move(*shard, *to), last.groups.clone(), owners.into())
             }
-            Order::Cancel(shard) => {
-                let back = self.source(*shard).ok_or(Refusal::Unmoved)?;
-                last.group(back).filter(|it| it.capacity > 0).ok_or(Refusal::NoMember)?;
+            ControllerCommand::Cancel(shard) => {
+                let previous_owner =
+                    self.migration_source(*shard).ok_or(ControllerError::NoMigration)?;
+                last.group(previous_owner)
+                    .filter(|it| it.capacity > 0)
+                    .ok_or(ControllerError::UnknownGroup)?;
                 let mut owners = last.owners.to_vec();
-                owners[shard.index()] = Some(back);
-                (Reason::Cancel(*shard, back), last.groups.clone(), owners.into())
+                owners[shard.index()] = Some(previous_owner);
+                (ConfigChange::Cancel(*shard, previous_owner), last.groups.clone(), owners.into())
             }
-            Order::Pause(shard) | Order::Resume(shard) if last.owner(*shard).is_none() => {
-                return Err(Refusal::Nothing);
+            ControllerCommand::Pause(shard) | ControllerCommand::Resume(shard)
+                if last.owner(*shard).is_none() =>
+            {
+                return Err(ControllerError::InvalidShard);
             }
-            Order::Pause(shard) => {
-                (Reason::Pause(*shard), last.groups.clone(), last.owners.clone())
+            ControllerCommand::Pause(shard) => {
+                (ConfigChange::Pause(*shard), last.groups.clone(), last.owners.clone())
             }
-            Order::Resume(shard) => {
-                (Reason::Resume(*shard), last.groups.clone(), last.owners.clone())
+            ControllerCommand::Resume(shard) => {
+                (ConfigChange::Resume(*shard), last.groups.clone(), last.owners.clone())
             }
-            Order::Throttle(limit) => {
-                (Reason::Throttle(*limit), last.groups.clone(), last.owners.clone())
+            ControllerCommand::Throttle(limit) => {
+                (ConfigChange::Throttle(*limit), last.groups.clone(), last.owners.clone())
             }
-            Order::NewDisk(node, name) => {
-                (Reason::NewDisk(*node, *name), last.groups.clone(), last.owners.clone())
+            ControllerCommand::NewDisk(node, name) => {
+                (ConfigChange::NewDisk(*node, *name), last.groups.clone(), last.owners.clone())
             }
-            Order::Drain(machine, drains) => {
-                if estate.is_drained(*machine) == *drains {
-                    return Err(Refusal::Same);
+            ControllerCommand::Drain(machine, drains) => {
+                if topology.is_drained(*machine) == *drains {
+                    return Err(ControllerError::Unchanged);
                 }
-                let others = estate.drained.iter().copied().filter(|it| it != machine);
-                estate.drained = others.chain(drains.then_some(*machine)).collect();
-                (Reason::Drain(*machine, *drains), last.groups.clone(), last.owners.clone())
+                let others = topology.drained.iter().copied().filter(|it| it != machine);
+                topology.drained = others.chain(drains.then_some(*machine)).collect();
+                (ConfigChange::Drain(*machine, *drains), last.groups.clone(), last.owners.clone())
             }
-            Order::Replace(id, way, seen) => (
-                Reason::Replace(*id, *way, *seen),
-                self.replaced(&last, *id, *way)?,
+            ControllerCommand::MoveReplica(id, nodes, seen) => (
+                ConfigChange::MoveReplica(*id, *nodes, *seen),
+                self.move_replica(&last, *id, *nodes)?,
                 last.owners.clone(),
             ),
-            Order::Split(..)
-            | Order::Merge(_)
-            | Order::Relieve(..)
-            | Order::Level(..)
-            | Order::Gather(..)
-            | Order::Lay(..)
-            | Order::Of(..)
-            | Order::If(..) => {
-                let (reason, owners, table) = last.reshaped(order)?;
+            ControllerCommand::Split(..)
+            | ControllerCommand::Merge(_)
+            | ControllerCommand::BalanceLoad(..)
+            | ControllerCommand::BalanceSize(..)
+            | ControllerCommand::Colocate(..)
+            | ControllerCommand::MoveKey(..)
+            | ControllerCommand::ForKey(..)
+            | ControllerCommand::IfEpoch(..) => {
+                let (reason, owners, table) = last.apply_region_command(execute)?;
                 regions = table;
                 (reason, last.groups.clone(), owners)
             }
         };
-        let number = last.number + 1;
-        let next = Rc::new(Configuration { number, reason, owners, groups, regions, estate });
+        let number = last.epoch + 1;
+        let next =
+            Rc::new(Configuration { epoch: number, reason, owners, groups, regions, topology });
         self.configurations.push(next.clone());
         Ok(next)
     }
 
     /// Rebalances as if all groups were ready, but defers moves to those that are not.
-    fn shared_out(&self, last: &Configuration, groups: &[Group]) -> Rc<[Option<GroupId>]> {
-        let ready = |group: &Group| self.groups.get(&group.id).unwrap_or(group).clone();
+    fn rebalance_ready(
+        &self,
+        last: &Configuration,
+        groups: &[ReplicaGroup],
+    ) -> Rc<[Option<GroupId>]> {
+        let ready = |group: &ReplicaGroup| self.groups.get(&group.id).unwrap_or(group).clone();
         let planned = last.rebalanced(&groups.iter().map(ready).collect::<Vec<_>>());
-        let joins = |id| groups.iter().any(|it| Some(it.id) == id && it.capacity == 0);
+        let is_joining = |id| groups.iter().any(|it| Some(it.id) == id && it.capacity == 0);
         planned
             .iter()
             .zip(&*last.owners)
-            .map(|(to, from)| if joins(*to) { *from } else { *to })
+            .map(|(to, from)| if is_joining(*to) { *from } else { *to })
             .collect()
     }
 
-    fn replaced(
+    fn move_replica(
         &mut self,
         last: &Configuration,
         id: GroupId,
         [from, to]: [NodeId; 2],
-    ) -> Result<Rc<[Group]>, Refusal> {
+    ) -> Result<Rc<[ReplicaGroup]>, ControllerError> {
         let mut groups = last.groups.to_vec();
-        let group = groups.iter_mut().find(|it| it.id == id).ok_or(Refusal::NoMember)?;
+        let group =
+            groups.iter_mut().find(|it| it.id == id).ok_or(ControllerError::UnknownGroup)?;
         if !group.machines.contains(&from) || group.machines.contains(&to) {
-            return Err(Refusal::Changed);
+            return Err(ControllerError::StaleEpoch);
         }
         group.machines =
             group.machines.iter().map(|it| if *it == from { to } else { *it }).collect();
@@ -368,7 +401,7 @@ impl Controller {
 
     /// Includes groups that have left.
     #[must_use]
-    pub fn group(&self, id: GroupId) -> Option<&Group> {
+    pub fn group(&self, id: GroupId) -> Option<&ReplicaGroup> {
         self.groups.get(&id)
     }
 
@@ -378,80 +411,82 @@ impl Controller {
     }
 
     /// Source of the shard's latest migration. A cancellation cannot itself be cancelled.
-    fn source(&self, shard: ShardId) -> Option<GroupId> {
+    fn migration_source(&self, shard: ShardId) -> Option<GroupId> {
         // Merged-away regions have no owner.
         self.last()?.owner(shard)?;
-        let ordered = last_move(&self.configurations, shard)?;
-        if self.was_changed(shard, ordered.number) {
+        let move_config = last_move(&self.configurations, shard)?;
+        if self.split_or_merged_since(shard, move_config.epoch) {
             return None;
         }
-        let before = self.configurations.get(ordered.number as usize - 2)?;
-        let is_back = matches!(ordered.reason, Reason::Cancel(..));
-        before.owner(shard).filter(|_| !is_back)
+        let before = self.configurations.get(move_config.epoch as usize - 2)?;
+        let is_cancellation = matches!(move_config.reason, ConfigChange::Cancel(..));
+        before.owner(shard).filter(|_| !is_cancellation)
     }
 
-    fn is_early(&self, last: &Configuration, order: &Order) -> bool {
-        let joins = |group: &Group| group.capacity == 0;
+    fn must_wait(&self, last: &Configuration, order: &ControllerCommand) -> bool {
+        let is_joining = |group: &ReplicaGroup| group.capacity == 0;
         match order {
-            Order::Move(_, to) | Order::Lay(_, to) => last.group(*to).is_some_and(joins),
-            Order::Leave(which) => {
-                let id = self.find(*which).filter(|id| last.group(*id).is_some());
-                let mut rest = last.groups.iter().filter(|group| Some(group.id) != id).peekable();
-                id.is_some() && rest.peek().is_some() && rest.all(joins)
+            ControllerCommand::Move(_, to) | ControllerCommand::MoveKey(_, to) => {
+                last.group(*to).is_some_and(is_joining)
             }
-            Order::Join { .. }
-            | Order::Ready(_)
-            | Order::NewDisk(..)
-            | Order::Cancel(_)
-            | Order::Pause(_)
-            | Order::Resume(_)
-            | Order::Throttle(_)
-            | Order::Split(..)
-            | Order::Merge(_)
-            | Order::Relieve(..)
-            | Order::Level(..)
-            | Order::Gather(..)
-            | Order::Replace(..)
-            | Order::Drain(..)
-            | Order::Of(..)
-            | Order::If(..) => false,
+            ControllerCommand::Leave(which) => {
+                let id = self.resolve_group(*which).filter(|id| last.group(*id).is_some());
+                let mut rest = last.groups.iter().filter(|group| Some(group.id) != id).peekable();
+                id.is_some() && rest.peek().is_some() && rest.all(is_joining)
+            }
+            ControllerCommand::Join { .. }
+            | ControllerCommand::Ready(_)
+            | ControllerCommand::NewDisk(..)
+            | ControllerCommand::Cancel(_)
+            | ControllerCommand::Pause(_)
+            | ControllerCommand::Resume(_)
+            | ControllerCommand::Throttle(_)
+            | ControllerCommand::Split(..)
+            | ControllerCommand::Merge(_)
+            | ControllerCommand::BalanceLoad(..)
+            | ControllerCommand::BalanceSize(..)
+            | ControllerCommand::Colocate(..)
+            | ControllerCommand::MoveReplica(..)
+            | ControllerCommand::Drain(..)
+            | ControllerCommand::ForKey(..)
+            | ControllerCommand::IfEpoch(..) => false,
         }
     }
 
-    fn find(&self, which: Which) -> Option<GroupId> {
+    fn resolve_group(&self, which: GroupSelector) -> Option<GroupId> {
         match which {
-            Which::Group(id) => Some(id),
-            Which::Home(home) => {
+            GroupSelector::Group(id) => Some(id),
+            GroupSelector::Home(home) => {
                 self.groups.values().find(|group| group.home == Some(home)).map(|group| group.id)
             }
         }
     }
 
     /// A returning group keeps its previous replica placement.
-    fn joins(
+    fn register_group(
         &mut self,
         last: &Configuration,
-        which: Which,
+        which: GroupSelector,
         capacity: u32,
-        (replicas, machines, zones): (u32, &[NodeId], &Zones),
-    ) -> Result<Group, Refusal> {
-        let known = self.find(which).and_then(|id| self.groups.get(&id)).cloned();
+        (replicas, machines, zones): (u32, &[NodeId], &FailureDomains),
+    ) -> Result<ReplicaGroup, ControllerError> {
+        let known = self.resolve_group(which).and_then(|id| self.groups.get(&id)).cloned();
         if let Some(known) = known {
             return match last.group(known.id) {
-                Some(_) => Err(Refusal::Member),
+                Some(_) => Err(ControllerError::AlreadyMember),
                 None => {
-                    let group = Group { capacity, ..known };
+                    let group = ReplicaGroup { capacity, ..known };
                     self.groups.insert(group.id, group.clone());
                     Ok(group)
                 }
             };
         }
-        if self.groups.len() >= GROUPS_MAX || machines.is_empty() {
-            return Err(Refusal::Full);
+        if self.groups.len() >= MAX_GROUPS || machines.is_empty() {
+            return Err(ControllerError::LimitReached);
         }
         let (id, home) = match which {
-            Which::Group(id) => (id, None),
-            Which::Home(home) => {
+            GroupSelector::Group(id) => (id, None),
+            GroupSelector::Home(home) => {
                 let highest = self.groups.keys().map(|id| id.0).max().unwrap_or(0);
                 (GroupId(highest + 1), Some(home))
             }
@@ -460,10 +495,10 @@ impl Controller {
             |machine| self.groups.values().filter(|it| it.machines.contains(&machine)).count();
         let count = replicas.max(1) as usize;
         let free: Vec<NodeId> =
-            machines.iter().copied().filter(|it| !last.estate.is_drained(*it)).collect();
+            machines.iter().copied().filter(|it| !last.topology.is_drained(*it)).collect();
         let machines = if free.len() < count { machines } else { &free };
-        let machines = zones.choose(count, machines, home, &load).into();
-        let group = Group { id, capacity, machines, home };
+        let machines = zones.place_replicas(count, machines, home, &load).into();
+        let group = ReplicaGroup { id, capacity, machines, home };
         self.groups.insert(id, group.clone());
         Ok(group)
     }

@@ -2,23 +2,23 @@
 //!
 //! These migrate together, so a retry at the new owner returns the original outcome.
 
-mod ending;
+mod handoff;
 mod locks;
-mod parts;
-mod past;
+mod mvcc;
+mod split_merge;
 
-pub use ending::{Clients, Ending};
-pub use locks::{Fate, Lock, PairId, Step};
-pub use past::{Backdated, Stamp, Window, is_next};
+pub use handoff::{ClientStates, HandoffState};
+pub use locks::{TxnId, TxnLock, TxnStatus, TxnStep};
+pub use mvcc::{BackdatedVersion, MvccTimestamp, ReadWindow, is_next_version};
 
+use super::chunk::CopyCursor;
 use super::configuration::ShardId;
-use super::copy::Mark;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
-use shardlab_base::hash::Fold;
-use shardlab_base::layered::Layered;
+use shardlab_base::hash::StableHasher;
+use shardlab_base::layered_map::LayeredMap;
 use shardlab_runtime::client::{Op, Outcome, scan};
 use shardlab_storage::{CowMap, Item, Key, Value, Version};
 
@@ -26,34 +26,36 @@ use shardlab_storage::{CowMap, Item, Key, Value, Version};
 pub type ClientId = u64;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Call {
+pub struct ClientRequest {
     pub client: ClientId,
     /// Per-client sequence number, reused by retries.
     pub op: u32,
-    pub what: Op,
+    pub operation: Op,
     /// The region by the client's configuration. Under hash sharding only scans set it.
     pub region: Option<ShardId>,
     /// With MVCC: the read timestamp, or the leader's clock for a write.
-    pub at: Option<Stamp>,
+    pub timestamp: Option<MvccTimestamp>,
     /// Set if the request is part of a two-key transaction.
-    pub step: Option<Rc<Step>>,
+    pub step: Option<Rc<TxnStep>>,
 }
 
-impl Call {
+impl ClientRequest {
     /// Size excluding client ID and sequence number.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        self.what.bytes() + self.at.map_or(0, |_| 8) + self.step.as_deref().map_or(0, Step::bytes)
+        self.operation.bytes()
+            + self.timestamp.map_or(0, |_| 8)
+            + self.step.as_deref().map_or(0, TxnStep::bytes)
     }
 }
 
-impl Hash for Call {
+impl Hash for ClientRequest {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.client, self.op, &self.what).hash(state);
+        (self.client, self.op, &self.operation).hash(state);
         if let Some(region) = self.region {
             region.hash(state);
         }
-        if let Some(at) = self.at {
+        if let Some(at) = self.timestamp {
             at.hash(state);
         }
         if let Some(step) = &self.step {
@@ -63,13 +65,13 @@ impl Hash for Call {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Data {
+pub struct ShardData {
     /// Items are shared with replies.
     items: CowMap<Rc<Item>>,
-    past: Option<Rc<past::Past>>,
-    locks: Option<Rc<locks::Locks>>,
-    window: Window,
-    told: Layered<(u32, Outcome)>,
+    mvcc: Option<Rc<mvcc::VersionHistory>>,
+    locks: Option<Rc<locks::LockTable>>,
+    window: ReadWindow,
+    dedup_table: LayeredMap<(u32, Outcome)>,
     /// Version of the latest write; continues across migrations.
     version: u64,
     bytes: u64,
@@ -77,16 +79,16 @@ pub struct Data {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Done {
-    Now(Outcome),
-    Before(Outcome),
+pub enum ExecResult {
+    Executed(Outcome),
+    Duplicate(Outcome),
     /// The client has since issued a later request.
     Stale,
-    Locked(Rc<Lock>),
+    Locked(Rc<TxnLock>),
 }
 
-impl Data {
-    pub fn loaded<'i>(items: impl Iterator<Item = &'i Item>) -> Self {
+impl ShardData {
+    pub fn from_items<'i>(items: impl Iterator<Item = &'i Item>) -> Self {
         let mut data = Self::default();
         for item in items {
             data.version = data.version.max(item.version.0);
@@ -101,29 +103,32 @@ impl Data {
     }
 
     #[must_use]
-    pub fn keys(&self) -> u64 {
+    pub fn key_count(&self) -> u64 {
         self.items.len()
     }
 
     #[must_use]
-    pub fn clients(&self) -> usize {
-        self.told.len()
+    pub fn client_count(&self) -> usize {
+        self.dedup_table.len()
     }
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let locks = self.locks.as_ref().map_or(0, |it| it.bytes());
-        16 + locks + self.bytes + self.kept().1 + ending::TOLD * self.told.len() as u64
+        16 + locks
+            + self.bytes
+            + self.history_size().1
+            + handoff::DEDUP_ENTRY_BYTES * self.dedup_table.len() as u64
     }
 
     #[must_use]
     pub fn digest(&self) -> u64 {
-        Fold::of(&(self.digest, self.version, self.bytes, self.told.len()))
+        StableHasher::of(&(self.digest, self.version, self.bytes, self.dedup_table.len()))
     }
 
     #[must_use]
-    pub fn without_clients(&self) -> Self {
-        Self { told: Layered::default(), ..self.clone() }
+    pub fn without_dedup(&self) -> Self {
+        Self { dedup_table: LayeredMap::default(), ..self.clone() }
     }
 
     #[must_use]
@@ -139,88 +144,100 @@ impl Data {
     /// The next batch of about `max_bytes` after the cursor, and the advanced cursor. `None` if the
     /// cursor is ahead of this replica.
     #[must_use]
-    pub fn lacking(&self, copy: &Mark, room: u64) -> Option<(Vec<Item>, Mark)> {
-        if copy.upto > self.version {
+    pub fn next_batch(&self, copy: &CopyCursor, max_bytes: u64) -> Option<(Vec<Item>, CopyCursor)> {
+        if copy.upto_version > self.version {
             return None;
         }
-        let upto = if copy.cursor.is_some() { copy.upto } else { self.version };
-        let passed = |item: &Item| copy.cursor.as_ref().is_some_and(|cursor| item.key <= *cursor);
+        let upto = if copy.last_key.is_some() { copy.upto_version } else { self.version };
+        let passed = |item: &Item| copy.last_key.as_ref().is_some_and(|cursor| item.key <= *cursor);
         let (mut items, mut bytes): (Vec<Item>, u64) = (Vec::new(), 0);
-        for item in self.items().filter(|it| it.version.0 >= copy.from && !passed(it)) {
+        for item in self.items().filter(|it| it.version.0 >= copy.from_version && !passed(it)) {
             // Never split the versions of one key across batches.
-            let versions = self.versions(item).filter(|it| it.version.0 >= copy.from);
+            let versions = self.versions(item).filter(|it| it.version.0 >= copy.from_version);
             let size: u64 = versions.clone().map(Item::bytes).sum();
-            if !items.is_empty() && bytes + size > room {
+            if !items.is_empty() && bytes + size > max_bytes {
                 let cursor = items.last().map(|last| last.key.clone());
-                return Some((items, Mark { upto, cursor, ..copy.clone() }));
+                return Some((
+                    items,
+                    CopyCursor { upto_version: upto, last_key: cursor, ..copy.clone() },
+                ));
             }
             bytes += size;
             items.extend(versions.cloned());
         }
-        Some((items, Mark { round: copy.round + 1, from: upto + 1, upto, cursor: None, ..*copy }))
+        Some((
+            items,
+            CopyCursor {
+                round: copy.round + 1,
+                from_version: upto + 1,
+                upto_version: upto,
+                last_key: None,
+                ..*copy
+            },
+        ))
     }
 
     /// Adds migrated items without overwriting newer local writes.
-    pub fn merge(&mut self, items: &[Item], backdated: &[Backdated], keeps: bool) {
+    pub fn ingest(&mut self, items: &[Item], backdated: &[BackdatedVersion], keep_versions: bool) {
         backdated.iter().for_each(|it| self.backdate(it));
         for item in items {
-            let older = match self.item(&item.key).map(|held| held.version) {
-                Some(held) if held == item.version => None,
-                Some(held) if held > item.version => Some(item.clone()),
+            let older = match self.item(&item.key).map(|stored| stored.version) {
+                Some(stored) if stored == item.version => None,
+                Some(stored) if stored > item.version => Some(item.clone()),
                 _ => {
-                    self.digest = Fold::of(&(self.digest, &item.key, item.version.0));
+                    self.digest = StableHasher::of(&(self.digest, &item.key, item.version.0));
                     self.put(item.clone()).map(Rc::unwrap_or_clone)
                 }
             };
-            if let Some(older) = older.filter(|_| keeps) {
-                self.keep(older);
-                self.trim(&item.key);
+            if let Some(older) = older.filter(|_| keep_versions) {
+                self.retain_version(older);
+                self.gc_key(&item.key);
             }
         }
     }
 
     pub fn scan(&mut self, from: &Key, count: u16) -> Vec<Item> {
-        scan::read(&mut self.items, (from, count), None, &|_| true)
+        scan::scan_local(&mut self.items, (from, count), None, &|_| true)
     }
 
     /// Executes a request at most once.
-    pub fn apply(&mut self, call: &Call) -> Done {
-        if let Some((op, outcome)) = self.told.get(&call.client) {
-            if *op == call.op {
-                return Done::Before(outcome.clone());
+    pub fn apply(&mut self, request: &ClientRequest) -> ExecResult {
+        if let Some((op, outcome)) = self.dedup_table.get(&request.client) {
+            if *op == request.op {
+                return ExecResult::Duplicate(outcome.clone());
             }
-            if *op > call.op {
-                return Done::Stale;
+            if *op > request.op {
+                return ExecResult::Stale;
             }
         }
-        if let Some(lock) = self.lock(&call.what.key) {
-            return Done::Locked(lock.clone());
+        if let Some(lock) = self.lock(&request.operation.key) {
+            return ExecResult::Locked(lock.clone());
         }
-        let outcome = self.act(&call.what, call.at);
-        self.told.insert(call.client, (call.op, outcome.clone()));
-        self.digest = Fold::of(&(self.digest, call));
-        Done::Now(outcome)
+        let outcome = self.execute(&request.operation, request.timestamp);
+        self.dedup_table.insert(request.client, (request.op, outcome.clone()));
+        self.digest = StableHasher::of(&(self.digest, request));
+        ExecResult::Executed(outcome)
     }
 
-    fn act(&mut self, op: &Op, at: Option<Stamp>) -> Outcome {
+    fn execute(&mut self, op: &Op, at: Option<MvccTimestamp>) -> Outcome {
         let item = self.items.get(&op.key);
-        let item = item.filter(|item| item.value != Value::Gone);
-        let now = item.map(|item| &item.value);
-        if let Some(outcome) = op.hindered(now) {
+        let item = item.filter(|item| item.value != Value::Tombstone);
+        let current = item.map(|item| &item.value);
+        if let Some(outcome) = op.precondition_failure(current) {
             return outcome;
         }
-        let Some(value) = op.written(now) else {
+        let Some(value) = op.new_value(current) else {
             return item.map_or(Outcome::Absent, |item| Outcome::Found(item.clone()));
         };
         Outcome::Written(self.write(&op.key, value, at))
     }
 
     /// Writes the key's next version. With MVCC, `at` is the leader's clock.
-    fn write(&mut self, key: &Key, value: Value, at: Option<Stamp>) -> Rc<Item> {
+    fn write(&mut self, key: &Key, value: Value, at: Option<MvccTimestamp>) -> Rc<Item> {
         self.version = at.map_or(self.version + 1, |now| self.next_version(now));
         let item = Rc::new(Item { key: key.clone(), version: Version(self.version), value });
         if let Some(older) = self.put(item.clone()).filter(|_| at.is_some()) {
-            self.keep(Rc::unwrap_or_clone(older));
+            self.retain_version(Rc::unwrap_or_clone(older));
         }
         item
     }
@@ -238,37 +255,45 @@ impl Data {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_runtime::client::Verb;
+    use shardlab_runtime::client::OpKind;
 
-    fn call(op: u32, verb: Verb, value: Option<&str>, expected: Option<&str>) -> Call {
+    fn request(
+        op: u32,
+        verb: OpKind,
+        value: Option<&str>,
+        expected: Option<&str>,
+    ) -> ClientRequest {
         let text = |value: &str| Value::Text(value.into());
-        let what =
+        let operation =
             Op { verb, key: Key::new("x"), value: value.map(text), expected: expected.map(text) };
-        Call { client: 1, op, what, region: None, at: None, step: None }
+        ClientRequest { client: 1, op, operation, region: None, timestamp: None, step: None }
     }
 
     #[test]
-    fn a_second_try_at_the_next_owner_gets_the_first_answer() {
-        let mut data = Data::default();
-        let append = call(1, Verb::Append, Some("a"), None);
-        let Done::Now(first) = data.apply(&append) else { panic!() };
+    fn retry_after_migration_is_deduplicated() {
+        let mut data = ShardData::default();
+        let append = request(1, OpKind::Append, Some("a"), None);
+        let ExecResult::Executed(first) = data.apply(&append) else { panic!() };
         let mut moved = data.clone();
-        assert_eq!(moved.apply(&append), Done::Before(first));
-        assert!(matches!(moved.apply(&call(2, Verb::Get, None, None)), Done::Now(_)));
-        assert_eq!(moved.apply(&append), Done::Stale);
+        assert_eq!(moved.apply(&append), ExecResult::Duplicate(first));
+        assert!(matches!(
+            moved.apply(&request(2, OpKind::Get, None, None)),
+            ExecResult::Executed(_)
+        ));
+        assert_eq!(moved.apply(&append), ExecResult::Stale);
         // Without the deduplication table the append runs twice.
-        assert!(matches!(data.without_clients().apply(&append), Done::Now(_)));
+        assert!(matches!(data.without_dedup().apply(&append), ExecResult::Executed(_)));
     }
 
     #[test]
-    fn cas_compares_with_nothing_too() {
-        let mut data = Data::default();
-        let differs = data.apply(&call(1, Verb::Cas, Some("b"), Some("a")));
-        assert_eq!(differs, Done::Now(Outcome::Differs(Value::Gone)));
+    fn cas_handles_absent_key() {
+        let mut data = ShardData::default();
+        let differs = data.apply(&request(1, OpKind::Cas, Some("b"), Some("a")));
+        assert_eq!(differs, ExecResult::Executed(Outcome::CasMismatch(Value::Tombstone)));
         assert!(matches!(
-            data.apply(&call(2, Verb::Cas, Some("b"), None)),
-            Done::Now(Outcome::Written(_))
+            data.apply(&request(2, OpKind::Cas, Some("b"), None)),
+            ExecResult::Executed(Outcome::Written(_))
         ));
-        assert_eq!((data.keys(), data.clients()), (1, 1));
+        assert_eq!((data.key_count(), data.client_count()), (1, 1));
     }
 }

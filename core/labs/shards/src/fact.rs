@@ -1,21 +1,21 @@
 //! View models of a sharded store.
 
 use super::configuration::{CONTROLLER, Configuration, ShardId};
-use super::course::Course;
-use super::measure::{Measures, Move};
-use super::store::Store;
-use super::tell::{group, opinion, reason};
-use super::way::Way;
-use super::{Config, Process, Shards};
+use super::display::{group_name, hold_reason, reason};
+use super::metrics::{MigrationRecord, ShardMetrics};
+use super::progress::MigrationProgress;
+use super::store::GroupStore;
+use super::strategy::MigrationStrategy;
+use super::{Config, Process, ShardsApp};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::number::many;
-use shardlab_base::{NodeId, NodeTable, Role as NodeRole, Span, Time};
+use shardlab_base::number::pluralize;
+use shardlab_base::{Duration, NodeId, NodeTable, Role as NodeRole, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::{Durable, GroupId};
-use shardlab_runtime::lab::View;
+use shardlab_runtime::lab::LabView;
 
 /// Label-value rows that describe a node.
 #[must_use]
@@ -24,27 +24,30 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
         Process::Server(server) => server
             .replicas()
             .map(|(id, member)| {
-                let role = member.node().role().word();
+                let role = member.node().role().name();
                 let state = member.state();
                 let value = match id {
                     CONTROLLER => {
-                        let last = state.controller.last().map_or(0, |it| it.number);
+                        let last = state.controller.last().map_or(0, |it| it.epoch);
                         alloc::format!("{role}, configuration {last}")
                     }
                     _ => {
                         let count = state.store.shards().count();
-                        let number = state.store.number();
-                        alloc::format!("{role}, {}, configuration {number}", many(count, "shard"))
+                        let number = state.store.epoch();
+                        alloc::format!(
+                            "{role}, {}, configuration {number}",
+                            pluralize(count, "shard")
+                        )
                     }
                 };
-                (group(id), value)
+                (group_name(id), value)
             })
             .collect(),
         Process::Client(client) => {
-            let number = client.reach().configuration().number;
+            let number = client.router().configuration().epoch;
             Vec::from([
                 (String::from("Configuration"), alloc::format!("{number}")),
-                (String::from("Open"), many(client.open(), "operation")),
+                (String::from("Open"), pluralize(client.pending_count(), "operation")),
             ])
         }
     }
@@ -52,37 +55,37 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
 
 /// Summarizes the disk of a stopped node.
 #[must_use]
-pub fn on_disk(config: &Config, durable: &Durable<Shards>) -> Option<String> {
+pub fn on_disk(config: &Config, durable: &Durable<ShardsApp>) -> Option<String> {
     match config {
-        Config::Server(_) => Some(many(durable.groups.len(), "group")),
+        Config::Server(_) => Some(pluralize(durable.groups.len(), "group")),
         Config::Client(_) => None,
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub enum Stand {
+pub enum ShardRole {
     Served,
     /// Owned, but the data has not arrived.
     Awaited,
     /// Handed off and retained until the target acknowledges.
-    Given,
+    HandedOff,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Tile {
+pub struct ShardTile {
     pub shard: String,
-    pub stand: Stand,
+    pub role: ShardRole,
     /// The peer group of a migration.
     pub other: Option<String>,
-    pub region: Option<RegionFact>,
+    pub region: Option<RegionView>,
     /// Migration phase and percentage of keys copied.
-    pub phase: Option<(Phase, u64)>,
+    pub phase: Option<(MigrationPhase, u64)>,
     /// Locked keys according to the leader.
     pub locked: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Phase {
+pub enum MigrationPhase {
     Waiting,
     Copying,
     CatchingUp,
@@ -94,26 +97,29 @@ pub enum Phase {
     CleaningUp,
 }
 
-impl Phase {
-    fn of(one: &Move) -> Option<Self> {
-        let Course { is_through, is_whole, .. } = one.course;
-        one.deleted.is_none().then_some(match (one.stopped, one.started) {
-            (_, Some(_)) if is_whole => Self::CleaningUp,
-            (_, Some(_)) => Self::Fetching,
-            (Some(_), None) if is_through || one.bytes == 0 => Self::Switching,
-            _ if one.bytes == 0 => Self::Waiting,
-            _ if is_through => Self::CatchingUp,
-            _ => Self::Copying,
-        })
+impl MigrationPhase {
+    fn of(migration: &MigrationRecord) -> Option<Self> {
+        let MigrationProgress { first_round_done: is_through, is_complete: is_whole, .. } =
+            migration.progress;
+        migration.deleted_at.is_none().then_some(
+            match (migration.stopped_at, migration.started_at) {
+                (_, Some(_)) if is_whole => Self::CleaningUp,
+                (_, Some(_)) => Self::Fetching,
+                (Some(_), None) if is_through || migration.bytes == 0 => Self::Switching,
+                _ if migration.bytes == 0 => Self::Waiting,
+                _ if is_through => Self::CatchingUp,
+                _ => Self::Copying,
+            },
+        )
     }
 }
 
-fn part(one: &Move) -> u64 {
-    (one.course.keys * 100).checked_div(one.course.of).unwrap_or(0)
+fn percent_copied(migration: &MigrationRecord) -> u64 {
+    (migration.progress.copied_keys * 100).checked_div(migration.progress.total_keys).unwrap_or(0)
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct RegionFact {
+pub struct RegionView {
     /// Start and exclusive end key; empty if unbounded.
     pub keys: (String, String),
     pub bytes: u64,
@@ -124,127 +130,127 @@ pub struct RegionFact {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct GroupFact {
+pub struct ShardGroupView {
     pub name: String,
     /// Adopted epoch.
-    pub number: u32,
+    pub epoch: u32,
     pub leader: Option<String>,
     /// Member of the latest configuration.
-    pub takes_part: bool,
-    pub tiles: Vec<Tile>,
+    pub is_member: bool,
+    pub tiles: Vec<ShardTile>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ReplicaFact {
+pub struct ShardReplicaView {
     pub group: String,
-    pub leads: bool,
+    pub is_leader: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct MachineFact {
+pub struct ShardMachineView {
     pub name: String,
     pub is_up: bool,
     /// True for controller nodes.
-    pub controls: bool,
+    pub is_controller: bool,
     /// `None` if replicas cannot move.
     pub is_drained: Option<bool>,
-    pub replicas: Vec<ReplicaFact>,
+    pub replicas: Vec<ShardReplicaView>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct MoveFact {
+pub struct MigrationView {
     pub shard: String,
     pub from: String,
     pub to: String,
     /// Total keys and bytes copied.
     pub size: (u64, u64),
     /// Currently unavailable.
-    pub is_dark: bool,
+    pub is_unavailable: bool,
     /// Downtime so far.
-    pub dark: Span,
+    pub downtime: Duration,
     /// Number of keys that clients waited for, and the longest wait.
-    pub waits: (usize, Span),
+    pub waits: (usize, Duration),
     pub is_done: bool,
     /// Whether the checksum matched, and the number of earlier mismatches.
     pub verified: (bool, u64),
-    pub state: Moving,
+    pub state: MigrationStatus,
     /// Percentage of keys copied.
-    pub part: u64,
+    pub percent_copied: u64,
     /// Bytes per second.
     pub rate: u64,
     /// Estimated remaining time.
-    pub left: Option<Span>,
-    pub phase: Option<Phase>,
+    pub time_remaining: Option<Duration>,
+    pub phase: Option<MigrationPhase>,
     /// The migration has finished and can be reversed.
-    pub can_return: bool,
+    pub can_revert: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Moving {
-    Goes,
+pub enum MigrationStatus {
+    Running,
     Paused,
     Cancelled,
-    Over,
+    Finished,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ConfigurationFact {
-    pub number: u32,
+pub struct ConfigurationView {
+    pub epoch: u32,
     pub at: Time,
     pub reason: String,
-    pub moves: Vec<MoveFact>,
+    pub moves: Vec<MigrationView>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct StoreFact {
+pub struct ShardedStoreView {
     pub name: String,
-    pub way: Way,
-    pub groups: Vec<GroupFact>,
-    pub machines: Vec<MachineFact>,
+    pub strategy: MigrationStrategy,
+    pub groups: Vec<ShardGroupView>,
+    pub machines: Vec<ShardMachineView>,
     /// Newest first.
-    pub configurations: Vec<ConfigurationFact>,
+    pub configurations: Vec<ConfigurationView>,
     /// Unavailable shards.
-    pub dark: Vec<String>,
+    pub unavailable: Vec<String>,
     /// Migration rate limit in bytes per second.
-    pub limit: Option<u64>,
+    pub rate_limit: Option<u64>,
     /// The planner's reasons for taking no action.
     pub reasons: Vec<String>,
 }
 
-const SHOWN: usize = 30;
+const MAX_CONFIGURATIONS_SHOWN: usize = 30;
 
-fn shard(id: ShardId) -> String {
+fn shard_name(id: ShardId) -> String {
     alloc::format!("s{}", id.0)
 }
 
 #[must_use]
-pub fn store(view: View<'_, Process>) -> Option<StoreFact> {
-    let counts = view.counts()?;
-    let machines: Vec<MachineFact> =
-        view.site.nodes().filter_map(|it| machine(&view, it)).collect();
-    let now = (view.site.now(), view.site.table());
-    let regions = regions(&view, counts, now.0);
-    let (groups, led) = (counts.groups.keys(), leaders(&view).collect::<BTreeMap<_, _>>());
+pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
+    let metrics = view.lab_metrics()?;
+    let machines: Vec<ShardMachineView> =
+        view.cluster.nodes().filter_map(|it| machine(&view, it)).collect();
+    let now = (view.cluster.now(), view.cluster.node_table());
+    let regions = regions(&view, metrics, now.0);
+    let (groups, led) = (metrics.groups.keys(), leaders(&view).collect::<BTreeMap<_, _>>());
     let groups = groups
-        .map(|id| group_fact(*id, led.get(id).copied(), counts, &regions, &machines))
+        .map(|id| group_view(*id, led.get(id).copied(), metrics, &regions, &machines))
         .collect();
-    let configurations = counts.configurations.iter().rev().take(SHOWN);
-    Some(StoreFact {
-        name: String::from(view.site.name()),
-        way: view.site.nodes().find_map(|it| way(&view, it)).unwrap_or_default(),
+    let configurations = metrics.configurations.iter().rev().take(MAX_CONFIGURATIONS_SHOWN);
+    Some(ShardedStoreView {
+        name: String::from(view.cluster.name()),
+        strategy: view.cluster.nodes().find_map(|it| strategy(&view, it)).unwrap_or_default(),
         groups,
         machines,
         configurations: configurations
-            .map(|(at, it)| configuration(*at, it, counts, now))
+            .map(|(at, it)| configuration(*at, it, metrics, now))
             .collect(),
-        dark: counts.unserved().map(shard).collect(),
-        limit: counts.pace.limit,
-        reasons: counts.opinions.iter().map(opinion).collect(),
+        unavailable: metrics.unserved().map(shard_name).collect(),
+        rate_limit: metrics.migration_control.rate_limit,
+        reasons: metrics.hold_reasons.iter().map(hold_reason).collect(),
     })
 }
 
-fn leaders<'v>(view: &'v View<'_, Process>) -> impl Iterator<Item = (GroupId, &'v Store)> {
-    let servers = view.site.nodes().filter_map(|node| match view.site.machine(node)? {
+fn leaders<'v>(view: &'v LabView<'_, Process>) -> impl Iterator<Item = (GroupId, &'v GroupStore)> {
+    let servers = view.cluster.nodes().filter_map(|node| match view.cluster.machine(node)? {
         Process::Server(server) => Some(server),
         Process::Client(_) => None,
     });
@@ -254,168 +260,186 @@ fn leaders<'v>(view: &'v View<'_, Process>) -> impl Iterator<Item = (GroupId, &'
         .map(|(id, it)| (id, &it.state().store))
 }
 
-fn locked(store: &Store, shard: ShardId, stand: Stand) -> Vec<String> {
-    let data = match stand {
-        Stand::Given => store.parcels().filter(|it| it.shard == shard).last().map(|it| &it.data),
-        Stand::Served | Stand::Awaited => store.shard(shard).map(|it| &it.data),
+fn locked_keys(store: &GroupStore, shard: ShardId, role: ShardRole) -> Vec<String> {
+    let data = match role {
+        ShardRole::HandedOff => {
+            store.outgoing_shards().filter(|it| it.shard == shard).last().map(|it| &it.data)
+        }
+        ShardRole::Served | ShardRole::Awaited => store.shard(shard).map(|it| &it.data),
     };
     data.iter().flat_map(|it| it.locks()).map(|it| String::from(it.key.text())).collect()
 }
 
 fn regions(
-    view: &View<'_, Process>,
-    counts: &Measures,
+    view: &LabView<'_, Process>,
+    metrics: &ShardMetrics,
     now: Time,
-) -> BTreeMap<ShardId, RegionFact> {
+) -> BTreeMap<ShardId, RegionView> {
     let mut all = BTreeMap::new();
-    let Some((last, table)) = counts.last().and_then(|it| Some((it, it.regions.as_ref()?))) else {
+    let Some((last, table)) =
+        metrics.latest_config().and_then(|it| Some((it, it.regions.as_ref()?)))
+    else {
         return all;
     };
-    let late = counts.late(now);
+    let recent_ops = metrics.recent_ops(now);
     for (id, store) in leaders(view) {
-        for (shard, held) in store.shards().filter(|it| last.owner(it.0) == Some(id)) {
-            let Some((first, next)) = table.stretch(shard) else { continue };
+        for (shard, local) in store.shards().filter(|it| last.owner(it.0) == Some(id)) {
+            let Some((first, next)) = table.bounds(shard) else { continue };
             let keys =
                 (String::from(&**first), next.map_or_else(String::new, |it| String::from(&**it)));
-            let load = late.get(&shard).map_or(0, |count| count / 2);
-            let (bytes, versions) = (held.data.live_bytes(), held.data.kept().0);
-            all.insert(shard, RegionFact { keys, bytes, load, versions });
+            let load = recent_ops.get(&shard).map_or(0, |count| count / 2);
+            let (bytes, versions) = (local.data.live_bytes(), local.data.history_size().0);
+            all.insert(shard, RegionView { keys, bytes, load, versions });
         }
     }
     all
 }
 
-fn way(view: &View<'_, Process>, node: NodeId) -> Option<Way> {
-    match view.site.config(node)? {
-        Config::Server(config) => Some(config.way),
+fn strategy(view: &LabView<'_, Process>, node: NodeId) -> Option<MigrationStrategy> {
+    match view.cluster.config(node)? {
+        Config::Server(config) => Some(config.strategy),
         Config::Client(_) => None,
     }
 }
 
-fn machine(view: &View<'_, Process>, node: NodeId) -> Option<MachineFact> {
-    let entry = view.site.table().get(node)?;
+fn machine(view: &LabView<'_, Process>, node: NodeId) -> Option<ShardMachineView> {
+    let entry = view.cluster.node_table().get(node)?;
     if !matches!(entry.role, NodeRole::Storage | NodeRole::Controller) {
         return None;
     }
-    let server = match view.site.machine(node) {
+    let server = match view.cluster.machine(node) {
         Some(Process::Server(server)) => Some(server),
         Some(Process::Client(_)) | None => None,
     };
     let replicas = server.iter().flat_map(|server| server.replicas());
-    Some(MachineFact {
+    Some(ShardMachineView {
         name: String::from(&*entry.name),
         is_up: server.is_some(),
-        controls: entry.role == NodeRole::Controller,
+        is_controller: entry.role == NodeRole::Controller,
         is_drained: view
-            .counts()
-            .filter(|it| it.manner.is_apart && entry.role == NodeRole::Storage)
-            .and_then(|it| Some(it.last()?.estate.is_drained(node))),
+            .lab_metrics()
+            .filter(|it| it.features.group_per_shard && entry.role == NodeRole::Storage)
+            .and_then(|it| Some(it.latest_config()?.topology.is_drained(node))),
         replicas: replicas
-            .map(|(id, it)| ReplicaFact {
-                group: group(id),
-                leads: it.node().role() == Role::Leader,
+            .map(|(id, it)| ShardReplicaView {
+                group: group_name(id),
+                is_leader: it.node().role() == Role::Leader,
             })
             .collect(),
     })
 }
 
-fn group_fact(
+fn group_view(
     id: GroupId,
-    led: Option<&Store>,
-    counts: &Measures,
-    regions: &BTreeMap<ShardId, RegionFact>,
-    machines: &[MachineFact],
-) -> GroupFact {
-    let name = group(id);
-    let standing = counts.groups.get(&id).cloned().unwrap_or_default();
+    led: Option<&GroupStore>,
+    metrics: &ShardMetrics,
+    regions: &BTreeMap<ShardId, RegionView>,
+    machines: &[ShardMachineView],
+) -> ShardGroupView {
+    let name = group_name(id);
+    let status = metrics.groups.get(&id).cloned().unwrap_or_default();
     let from = |shard: &ShardId| {
-        let mut moves = counts.moves.iter().rev();
-        moves.find(|it| (it.shard, it.to) == (*shard, id)).map(|it| group(it.from))
+        let mut moves = metrics.moves.iter().rev();
+        moves.find(|it| (it.shard, it.to) == (*shard, id)).map(|it| group_name(it.from))
     };
-    let served = standing.has.keys().map(|id| (*id, Stand::Served, None));
-    let awaited = standing.awaits.iter().map(|id| (*id, Stand::Awaited, from(id)));
-    let given = counts
+    let served = status.serving.keys().map(|id| (*id, ShardRole::Served, None));
+    let awaited = status.awaiting.iter().map(|id| (*id, ShardRole::Awaited, from(id)));
+    let given = metrics
         .moves
         .iter()
-        .filter(|it| it.from == id && it.stopped.is_some() && it.deleted.is_none());
-    let given = given.map(|it| (it.shard, Stand::Given, Some(group(it.to))));
-    let mut tiles: Vec<(ShardId, Stand, Option<String>)> =
+        .filter(|it| it.from == id && it.stopped_at.is_some() && it.deleted_at.is_none());
+    let given = given.map(|it| (it.shard, ShardRole::HandedOff, Some(group_name(it.to))));
+    let mut tiles: Vec<(ShardId, ShardRole, Option<String>)> =
         served.chain(awaited).chain(given).collect();
-    tiles.sort_by_key(|(id, stand, _)| (*id, *stand));
-    let leads = |it: &&MachineFact| it.replicas.iter().any(|it| it.leads && it.group == name);
-    GroupFact {
-        number: standing.number,
+    tiles.sort_by_key(|(id, role, _)| (*id, *role));
+    let leads =
+        |it: &&ShardMachineView| it.replicas.iter().any(|it| it.is_leader && it.group == name);
+    ShardGroupView {
+        epoch: status.epoch,
         leader: machines.iter().find(leads).map(|it| it.name.clone()),
-        takes_part: counts.last().is_some_and(|last| last.group(id).is_some()),
+        is_member: metrics.latest_config().is_some_and(|last| last.group(id).is_some()),
         tiles: tiles
             .into_iter()
-            .map(|(own, stand, other)| {
-                let region = regions.get(&own).cloned();
-                let mut open =
-                    counts.moves.iter().filter(|it| it.shard == own && it.deleted.is_none());
-                let one = open.find(|it| it.from == id || it.to == id);
-                let phase = one.and_then(|one| Some((Phase::of(one)?, part(one))));
-                let locked = led.map_or_else(Vec::new, |store| locked(store, own, stand));
-                Tile { shard: shard(own), stand, other, region, phase, locked }
+            .map(|(shard_id, role, other)| {
+                let region = regions.get(&shard_id).cloned();
+                let mut open = metrics
+                    .moves
+                    .iter()
+                    .filter(|it| it.shard == shard_id && it.deleted_at.is_none());
+                let migration = open.find(|it| it.from == id || it.to == id);
+                let phase = migration.and_then(|migration| {
+                    Some((MigrationPhase::of(migration)?, percent_copied(migration)))
+                });
+                let locked = led.map_or_else(Vec::new, |store| locked_keys(store, shard_id, role));
+                ShardTile { shard: shard_name(shard_id), role, other, region, phase, locked }
             })
             .collect(),
         name,
     }
 }
 
-fn moving(one: &Move, counts: &Measures) -> Moving {
-    let is_cancelled = counts.pace.is_cancelled(one.shard, one.number);
-    match (one.started, one.cancelled) {
-        (None, Some(_)) => Moving::Cancelled,
-        (Some(_), _) => Moving::Over,
-        (None, None) if is_cancelled => Moving::Cancelled,
-        (None, None) if counts.pace.is_paused(one.shard) => Moving::Paused,
-        (None, None) => Moving::Goes,
+fn migration_status(migration: &MigrationRecord, metrics: &ShardMetrics) -> MigrationStatus {
+    let is_cancelled = metrics.migration_control.is_cancelled(migration.shard, migration.epoch);
+    match (migration.started_at, migration.cancelled_at) {
+        (None, Some(_)) => MigrationStatus::Cancelled,
+        (Some(_), _) => MigrationStatus::Finished,
+        (None, None) if is_cancelled => MigrationStatus::Cancelled,
+        (None, None) if metrics.migration_control.is_paused(migration.shard) => {
+            MigrationStatus::Paused
+        }
+        (None, None) => MigrationStatus::Running,
     }
 }
 
-fn can_return(one: &Move, counts: &Measures) -> bool {
-    let latest = counts.moves.iter().rev().find(|it| it.shard == one.shard);
+fn can_return(migration: &MigrationRecord, metrics: &ShardMetrics) -> bool {
+    let latest = metrics.moves.iter().rev().find(|it| it.shard == migration.shard);
     let is_there = |last: &Configuration| {
-        last.owner(one.shard) == Some(one.to) && last.group(one.from).is_some()
+        last.owner(migration.shard) == Some(migration.to) && last.group(migration.from).is_some()
     };
-    one.started.is_some()
-        && latest.is_some_and(|it| it.number == one.number)
-        && counts.last().is_some_and(is_there)
+    migration.started_at.is_some()
+        && latest.is_some_and(|it| it.epoch == migration.epoch)
+        && metrics.latest_config().is_some_and(is_there)
 }
 
 fn configuration(
     at: Time,
     it: &Configuration,
-    counts: &Measures,
+    metrics: &ShardMetrics,
     (now, nodes): (Time, &NodeTable),
-) -> ConfigurationFact {
+) -> ConfigurationView {
     // Hide the return move of a shard that never left.
-    let is_void = |one: &Move| {
-        matches!(it.reason, super::configuration::Reason::Cancel(..)) && one.cancelled.is_some()
+    let is_noop = |migration: &MigrationRecord| {
+        matches!(it.reason, super::configuration::ConfigChange::Cancel(..))
+            && migration.cancelled_at.is_some()
     };
-    let moves = counts.moves.iter().filter(|one| one.number == it.number && !is_void(one));
-    ConfigurationFact {
-        number: it.number,
+    let moves =
+        metrics.moves.iter().filter(|migration| migration.epoch == it.epoch && !is_noop(migration));
+    ConfigurationView {
+        epoch: it.epoch,
         at,
         reason: reason(it, nodes),
         moves: moves
-            .map(|one| MoveFact {
-                state: moving(one, counts),
-                part: part(one),
-                phase: Phase::of(one),
-                can_return: can_return(one, counts),
-                rate: one.course.rate(now).1,
-                left: one.course.left(now),
-                shard: shard(one.shard),
-                from: group(one.from),
-                to: group(one.to),
-                size: (one.keys, one.bytes),
-                is_dark: one.stopped.is_some() && one.started.is_none() && one.cancelled.is_none(),
-                dark: one.dark(now),
-                waits: (one.waits.len(), one.waits.values().copied().max().unwrap_or_default()),
-                is_done: one.started.is_some(),
-                verified: (one.is_verified, one.bad_copies),
+            .map(|migration| MigrationView {
+                state: migration_status(migration, metrics),
+                percent_copied: percent_copied(migration),
+                phase: MigrationPhase::of(migration),
+                can_revert: can_return(migration, metrics),
+                rate: migration.progress.rate(now).1,
+                time_remaining: migration.progress.eta(now),
+                shard: shard_name(migration.shard),
+                from: group_name(migration.from),
+                to: group_name(migration.to),
+                size: (migration.keys, migration.bytes),
+                is_unavailable: migration.stopped_at.is_some()
+                    && migration.started_at.is_none()
+                    && migration.cancelled_at.is_none(),
+                downtime: migration.downtime(now),
+                waits: (
+                    migration.key_waits.len(),
+                    migration.key_waits.values().copied().max().unwrap_or_default(),
+                ),
+                is_done: migration.started_at.is_some(),
+                verified: (migration.is_verified, migration.checksum_failures),
             })
             .collect(),
     }

@@ -3,108 +3,108 @@
 mod area;
 mod keys;
 
-pub use area::{Area, Part, operations};
-pub use keys::Edge;
+pub use area::{HeatArea, RowRange, operations};
+pub use keys::RegionBoundary;
 
 use super::Process;
 use super::configuration::ShardId;
-use super::measure::Measures;
+use super::metrics::ShardMetrics;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
 use serde::Serialize;
-use shardlab_base::{Span, Time};
-use shardlab_runtime::lab::View;
+use shardlab_base::{Duration, Time};
+use shardlab_runtime::lab::LabView;
 
-pub const STRETCH: Span = Span::millis(250);
+pub const BUCKET: Duration = Duration::millis(250);
 
 /// Activity of one shard or key in one time bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Count {
+pub struct HeatCell {
     pub reads: u32,
     pub writes: u32,
     pub bytes: u64,
-    pub answered: u32,
+    pub completed: u32,
     /// Operations abandoned or never started.
     pub failed: u32,
     /// Total latency of answered operations.
-    pub took: Span,
+    pub latency: Duration,
     /// Total waiting time within the bucket. Divided by the bucket length, this is the mean queue
     /// depth.
-    pub waited: Span,
+    pub wait_time: Duration,
     /// CPU time for requests, replication and migration.
-    pub worked: Span,
+    pub service_time: Duration,
 }
 
-impl Count {
+impl HeatCell {
     #[must_use]
-    pub fn and(self, other: Self) -> Self {
+    pub fn combine(self, other: Self) -> Self {
         Self {
             reads: self.reads + other.reads,
             writes: self.writes + other.writes,
             bytes: self.bytes + other.bytes,
-            answered: self.answered + other.answered,
+            completed: self.completed + other.completed,
             failed: self.failed + other.failed,
-            took: self.took + other.took,
-            waited: self.waited + other.waited,
-            worked: self.worked + other.worked,
+            latency: self.latency + other.latency,
+            wait_time: self.wait_time + other.wait_time,
+            service_time: self.service_time + other.service_time,
         }
     }
 }
 
 /// Cells by time bucket. Clones share finished buckets.
 #[derive(Clone, Debug)]
-pub struct Heat<K = ShardId>(Vec<Rc<BTreeMap<K, Count>>>);
+pub struct HeatSeries<K = ShardId>(Vec<Rc<BTreeMap<K, HeatCell>>>);
 
-impl<K> Default for Heat<K> {
+impl<K> Default for HeatSeries<K> {
     fn default() -> Self {
         Self(Vec::new())
     }
 }
 
-impl<K: Ord + Clone> Heat<K> {
-    pub fn count(&mut self, at: Time, of: K, writes: bool, bytes: u64) {
-        let count = self.at(at, of);
+impl<K: Ord + Clone> HeatSeries<K> {
+    pub fn record_access(&mut self, at: Time, key: K, writes: bool, bytes: u64) {
+        let count = self.at(at, key);
         *if writes { &mut count.writes } else { &mut count.reads } += 1;
         count.bytes += bytes;
     }
 
-    pub fn worked(&mut self, at: Time, of: K, took: Span) {
-        self.at(at, of).worked.0 += took.0;
+    pub fn record_cpu(&mut self, at: Time, key: K, elapsed: Duration) {
+        self.at(at, key).service_time.0 += elapsed.0;
     }
 
-    fn answered(&mut self, at: Time, of: K, took: Span) {
-        let count = self.at(at, of);
-        count.answered += 1;
-        count.took = count.took + took;
+    fn record_latency(&mut self, at: Time, key: K, elapsed: Duration) {
+        let count = self.at(at, key);
+        count.completed += 1;
+        count.latency = count.latency + elapsed;
     }
 
-    pub fn ended(&mut self, at: Time, of: K, took: Span, is_answered: bool) {
-        self.waited(at, &of, took);
+    pub fn record_completion(&mut self, at: Time, key: K, elapsed: Duration, is_answered: bool) {
+        self.record_wait(at, &key, elapsed);
         if is_answered {
-            self.answered(at, of, took);
+            self.record_latency(at, key, elapsed);
         } else {
-            self.at(at, of).failed += 1;
+            self.at(at, key).failed += 1;
         }
     }
 
-    fn waited(&mut self, at: Time, of: &K, took: Span) {
-        let mut from = at.0.saturating_sub(took.0);
+    fn record_wait(&mut self, at: Time, key: &K, elapsed: Duration) {
+        let mut from = at.0.saturating_sub(elapsed.0);
         while from < at.0 {
-            let upto = at.0.min((from / STRETCH.0 + 1) * STRETCH.0);
-            self.at(Time(from), of.clone()).waited.0 += upto - from;
+            let upto = at.0.min((from / BUCKET.0 + 1) * BUCKET.0);
+            self.at(Time(from), key.clone()).wait_time.0 += upto - from;
             from = upto;
         }
     }
 
-    fn at(&mut self, at: Time, of: K) -> &mut Count {
-        let place = (at.0 / STRETCH.0) as usize;
-        while self.0.len() <= place {
+    fn at(&mut self, at: Time, key: K) -> &mut HeatCell {
+        let bucket = (at.0 / BUCKET.0) as usize;
+        while self.0.len() <= bucket {
             self.0.push(Rc::default());
         }
-        Rc::make_mut(&mut self.0[place]).entry(of).or_default()
+        Rc::make_mut(&mut self.0[bucket]).entry(key).or_default()
     }
 
     #[must_use]
@@ -117,127 +117,132 @@ impl<K: Ord + Clone> Heat<K> {
         self.0.is_empty()
     }
 
-    pub fn since(&self, at: Time) -> impl Iterator<Item = (&K, Count)> + '_ {
-        let late = self.0.iter().skip((at.0 / STRETCH.0) as usize);
-        late.flat_map(|counts| counts.iter().map(|(of, count)| (of, *count)))
+    pub fn since(&self, at: Time) -> impl Iterator<Item = (&K, HeatCell)> + '_ {
+        let recent = self.0.iter().skip((at.0 / BUCKET.0) as usize);
+        recent.flat_map(|counts| counts.iter().map(|(key, count)| (key, *count)))
     }
 
     /// Cells in the given buckets, with indices relative to the range start.
-    pub fn within(&self, some: &Range<usize>) -> impl Iterator<Item = (usize, &K, Count)> + '_ {
-        let each = self.0.iter().take(some.end).skip(some.start).enumerate();
-        each.flat_map(|(at, counts)| counts.iter().map(move |(of, count)| (at, of, *count)))
+    pub fn within(
+        &self,
+        buckets: &Range<usize>,
+    ) -> impl Iterator<Item = (usize, &K, HeatCell)> + '_ {
+        let each = self.0.iter().take(buckets.end).skip(buckets.start).enumerate();
+        each.flat_map(|(at, counts)| counts.iter().map(move |(key, count)| (at, key, *count)))
     }
 }
 
 /// Time series for a contiguous range of shards or keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Row {
+pub struct HeatRow {
     pub name: String,
-    pub part: Part,
-    pub counts: Vec<Count>,
+    pub range: RowRange,
+    pub counts: Vec<HeatCell>,
     /// Times at which a migration target started serving.
     pub moves: Vec<Time>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Map {
+pub struct HeatMap {
     pub from: Time,
     /// Duration of one column.
-    pub stretch: Span,
-    pub rows: Vec<Row>,
-    pub edges: Vec<Edge>,
+    pub bucket_width: Duration,
+    pub rows: Vec<HeatRow>,
+    pub boundaries: Vec<RegionBoundary>,
     /// CPU time not attributable to a key, such as heartbeats.
-    pub overhead: Span,
+    pub overhead: Duration,
 }
 
-impl Map {
+impl HeatMap {
     /// Builds the map, optionally for one area, merging cells to fit the given size.
     #[must_use]
-    pub fn now(
-        view: View<'_, Process>,
-        (most, rows): (usize, usize),
-        area: Option<&Area>,
+    pub fn build(
+        view: LabView<'_, Process>,
+        (max_columns, rows): (usize, usize),
+        area: Option<&HeatArea>,
     ) -> Option<Self> {
-        let (measures, now) = (view.counts()?, view.site.now());
-        let last = measures.last()?;
-        let (mut shards, mut keys) = (measures.heat.clone(), measures.keys.clone());
+        let (metrics, now) = (view.lab_metrics()?, view.cluster.now());
+        let last = metrics.latest_config()?;
+        let (mut shards, mut keys) = (metrics.heat.clone(), metrics.key_heat.clone());
         let mut all = shards.len();
-        for open in view.measures.client.unended(now) {
-            match measures.by_range() {
-                true => keys.waited(now, &open.key.text().into(), open.took),
-                false => shards.waited(now, &last.shard(&open.key), open.took),
+        for open in view.metrics.client.pending_as_failed(now) {
+            match metrics.by_range() {
+                true => keys.record_wait(now, &open.key.text().into(), open.latency),
+                false => shards.record_wait(now, &last.shard(&open.key), open.latency),
             }
         }
-        if measures.by_range() {
+        if metrics.by_range() {
             // Splits and merges also happen without traffic.
-            all = measures.configurations.last().map_or(0, |(at, _)| at.0 / STRETCH.0 + 1) as usize;
+            all = metrics.configurations.last().map_or(0, |(at, _)| at.0 / BUCKET.0 + 1) as usize;
         }
-        let place = |at: Time| (at.0 / STRETCH.0) as usize;
+        let bucket = |at: Time| (at.0 / BUCKET.0) as usize;
         let all = all.max(shards.len()).max(keys.len());
-        let some = area.map_or(0..all, |it| place(it.from)..place(it.upto).min(all));
-        let wide = some.len().div_ceil(most.max(1)).max(1);
-        let (from, stretch) = (Time(some.start as u64 * STRETCH.0), Span(STRETCH.0 * wide as u64));
+        let buckets = area.map_or(0..all, |it| bucket(it.from)..bucket(it.until).min(all));
+        let buckets_per_column = buckets.len().div_ceil(max_columns.max(1)).max(1);
+        let (from, stretch) =
+            (Time(buckets.start as u64 * BUCKET.0), Duration(BUCKET.0 * buckets_per_column as u64));
         let mut map = Self {
             from,
-            stretch,
+            bucket_width: stretch,
             rows: Vec::new(),
-            edges: Vec::new(),
-            overhead: measures.overhead,
+            boundaries: Vec::new(),
+            overhead: metrics.overhead,
         };
-        let part = area.map(|it| &it.part);
-        match measures.by_range() {
-            true => map.fill_keys(measures, (&keys, &some), rows, part),
-            false => map.fill(measures, (&shards, &some), rows, part),
+        let part = area.map(|it| &it.range);
+        match metrics.by_range() {
+            true => map.fill_keys(metrics, (&keys, &buckets), rows, part),
+            false => map.fill_shards(metrics, (&shards, &buckets), rows, part),
         }
         Some(map)
     }
 
-    fn wide(&self) -> usize {
-        (self.stretch.0 / STRETCH.0) as usize
+    fn buckets_per_column(&self) -> usize {
+        (self.bucket_width.0 / BUCKET.0) as usize
     }
 
-    fn push(&mut self, name: String, part: Part, stretches: usize) {
-        let counts = alloc::vec![Count::default(); stretches.div_ceil(self.wide())];
-        self.rows.push(Row { name, part, counts, moves: Vec::new() });
+    fn push_row(&mut self, name: String, part: RowRange, bucket_count: usize) {
+        let counts =
+            alloc::vec![HeatCell::default(); bucket_count.div_ceil(self.buckets_per_column())];
+        self.rows.push(HeatRow { name, range: part, counts, moves: Vec::new() });
     }
 
-    fn add(&mut self, row: usize, stretch: usize, one: Count) {
-        let column = stretch / self.wide();
+    fn add(&mut self, row: usize, stretch: usize, one: HeatCell) {
+        let column = stretch / self.buckets_per_column();
         if let Some(all) = self.rows.get_mut(row).and_then(|row| row.counts.get_mut(column)) {
-            *all = all.and(one);
+            *all = all.combine(one);
         }
     }
 
-    fn fill(
+    fn fill_shards(
         &mut self,
-        measures: &Measures,
-        (heat, some): (&Heat, &Range<usize>),
+        metrics: &ShardMetrics,
+        (heat, buckets): (&HeatSeries, &Range<usize>),
         rows: usize,
-        part: Option<&Part>,
+        part: Option<&RowRange>,
     ) {
         let shards = match part {
-            Some(Part::Shards(shards)) => shards.clone(),
-            _ => 0..measures.last().map_or(0, |last| last.shards().count()),
+            Some(RowRange::Shards(shards)) => shards.clone(),
+            _ => 0..metrics.latest_config().map_or(0, |last| last.shards().count()),
         };
-        let high = shards.len().div_ceil(rows.max(1)).max(1);
-        for first in shards.clone().step_by(high) {
-            let next = (first + high).min(shards.end);
+        let shards_per_row = shards.len().div_ceil(rows.max(1)).max(1);
+        for first in shards.clone().step_by(shards_per_row) {
+            let next = (first + shards_per_row).min(shards.end);
             let name = match next - 1 {
                 last if first == last => alloc::format!("s{first}"),
                 last => alloc::format!("s{first}–{last}"),
             };
-            self.push(name, Part::Shards(first..next), some.len());
+            self.push_row(name, RowRange::Shards(first..next), buckets.len());
         }
         let row = |shard: ShardId| {
-            shards.contains(&shard.index()).then(|| (shard.index() - shards.start) / high)
+            shards.contains(&shard.index()).then(|| (shard.index() - shards.start) / shards_per_row)
         };
-        for (at, shard, one) in heat.within(some) {
+        for (at, shard, one) in heat.within(buckets) {
             if let Some(row) = row(*shard) {
                 self.add(row, at, one);
             }
         }
-        for one in measures.done() {
-            if let (Some(row), Some(at)) = (row(one.shard), one.started) {
+        for one in metrics.completed_migrations() {
+            if let (Some(row), Some(at)) = (row(one.shard), one.started_at) {
                 self.rows[row].moves.push(at);
             }
         }
@@ -249,35 +254,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wait_counts_in_every_stretch_that_it_lasted() {
-        let mut heat = Heat::default();
-        heat.ended(Time(STRETCH.0 * 2 + 5), ShardId(0), Span(STRETCH.0 + 12), false);
-        assert!(heat.within(&(0..9)).map(|(.., count)| count.waited).eq([
-            Span(7),
-            STRETCH,
-            Span(5)
+    fn wait_is_spread_over_buckets() {
+        let mut heat = HeatSeries::default();
+        heat.record_completion(Time(BUCKET.0 * 2 + 5), ShardId(0), Duration(BUCKET.0 + 12), false);
+        assert!(heat.within(&(0..9)).map(|(.., count)| count.wait_time).eq([
+            Duration(7),
+            BUCKET,
+            Duration(5)
         ]));
     }
 
     #[test]
-    fn stretches_are_counted_apart_and_copies_do_not_change() {
-        let mut heat = Heat::default();
-        heat.count(Time(10), ShardId(3), false, 30);
-        heat.count(Time(20), ShardId(3), true, 12);
-        heat.answered(Time(30), ShardId(3), Span(700));
+    fn buckets_and_clones_are_independent() {
+        let mut heat = HeatSeries::default();
+        heat.record_access(Time(10), ShardId(3), false, 30);
+        heat.record_access(Time(20), ShardId(3), true, 12);
+        heat.record_latency(Time(30), ShardId(3), Duration(700));
         let before = heat.clone();
-        heat.count(Time(STRETCH.0 * 2), ShardId(1), true, 5);
-        let all: Vec<(usize, &ShardId, Count)> = heat.within(&(0..9)).collect();
-        let first = Count {
+        heat.record_access(Time(BUCKET.0 * 2), ShardId(1), true, 5);
+        let all: Vec<(usize, &ShardId, HeatCell)> = heat.within(&(0..9)).collect();
+        let first = HeatCell {
             reads: 1,
             writes: 1,
             bytes: 42,
-            answered: 1,
+            completed: 1,
             failed: 0,
-            took: Span(700),
-            ..Count::default()
+            latency: Duration(700),
+            ..HeatCell::default()
         };
-        let second = Count { writes: 1, bytes: 5, ..Count::default() };
+        let second = HeatCell { writes: 1, bytes: 5, ..HeatCell::default() };
         assert_eq!(all, [(0, &ShardId(3), first), (2, &ShardId(1), second)]);
         assert_eq!((before.len(), heat.len()), (1, 3));
     }

@@ -18,42 +18,42 @@
 
 extern crate alloc;
 
+pub mod admin;
 mod app;
 mod breaker;
 pub mod bugs;
 pub mod build;
-mod caused;
+pub mod chunk;
 pub mod configuration;
 pub mod controller;
-pub mod copy;
-pub mod course;
 pub mod data;
-pub mod estate;
+pub mod display;
 pub mod fact;
 pub mod heat;
-pub mod law;
+pub mod invariants;
+pub mod keywords;
 pub mod machine;
-pub mod measure;
 pub mod message;
+pub mod metrics;
+pub mod migration_control;
 pub mod monitor;
-pub mod orders;
 pub mod outage;
-pub mod pace;
-pub mod reach;
+pub mod progress;
+mod read_attribution;
 pub mod region;
+pub mod router;
+pub mod routing_hint;
 pub mod server;
 pub mod spec;
 pub mod store;
+pub mod strategy;
 pub mod stream;
-pub mod tell;
+pub mod topology;
 pub mod view_model;
-pub mod way;
-pub mod whereabouts;
-pub mod words;
 
-pub use app::{Command, Happened, Shards, State};
+pub use app::{ApplyResult, ReplicaState, ShardCommand, ShardsApp};
 pub use machine::{Config, Process};
-pub use message::{Message, Note, Request, Timer};
+pub use message::{Message, Request, ShardEvent, Timer};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -63,10 +63,10 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = ShardEvent;
+    type Metrics = metrics::ShardMetrics;
+    type Monitor = invariants::ShardCheckers;
+    type Invariant = invariants::ShardInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
@@ -74,13 +74,13 @@ impl Lab for Process {
     const FORMAT: Formatters<Self> = Formatters {
         state: fact::rows,
         disk: fact::on_disk,
-        message: tell::message,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::form,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::mark,
     };
 }

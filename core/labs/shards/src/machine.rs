@@ -1,22 +1,22 @@
 //! The `Machine` implementation, which dispatches to a server or a client.
 
-use super::app::Shards;
-use super::message::{Message, Note, Request, Timer};
-use super::reach::{ByConfiguration, ClientConfig};
+use super::app::ShardsApp;
+use super::message::{Message, Request, ShardEvent, Timer};
+use super::router::{ClientConfig, ShardRouter};
 use super::server::{Server, ServerConfig};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use shardlab_base::Rng;
-use shardlab_base::machine::{Input, Machine, Turn};
-use shardlab_raft::host::{Durable, Host, Label, Write};
-use shardlab_runtime::client::{Client, Noted, Reply};
+use shardlab_base::machine::{Context, Input, Machine};
+use shardlab_raft::host::{Durable, EnvelopeSummary, Host, Write};
+use shardlab_runtime::client::{Client, NodeEvent, Reply};
 
-pub(super) type ProcessTurn<'a> = Turn<'a, Process>;
+pub(super) type ProcessContext<'a> = Context<'a, Process>;
 
 #[derive(Clone, Debug)]
 pub enum Process {
     Server(Box<Server>),
-    Client(Box<Client<ByConfiguration>>),
+    Client(Box<Client<ShardRouter>>),
 }
 
 #[derive(Clone, Debug)]
@@ -27,45 +27,45 @@ pub enum Config {
 
 impl Machine for Process {
     type Config = Config;
-    type Durable = Durable<Shards>;
-    type Write = Write<Shards>;
+    type Durable = Durable<ShardsApp>;
+    type Write = Write<ShardsApp>;
     type Message = Message;
     type Timer = Timer;
     type Request = Request;
     type Reply = Reply;
-    type Note = Noted<Note>;
+    type TraceEvent = NodeEvent<ShardEvent>;
 
-    fn boot(config: &Config, durable: &Durable<Shards>, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Config, durable: &Durable<ShardsApp>, ctx: &mut Context<'_, Self>) -> Self {
         match config {
-            Config::Server(config) => Self::Server(Box::new(Server::boot(config, durable, turn))),
-            Config::Client(config) => Self::Client(Box::new(Client::boot(config, turn))),
+            Config::Server(config) => Self::Server(Box::new(Server::boot(config, durable, ctx))),
+            Config::Client(config) => Self::Client(Box::new(Client::boot(config, ctx))),
         }
     }
 
-    fn settle(durable: &mut Durable<Shards>, write: Write<Shards>) {
-        write.settle(durable);
+    fn apply_write(durable: &mut Durable<ShardsApp>, write: Write<ShardsApp>) {
+        write.apply(durable);
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match self {
-            Self::Server(server) => server.step(input, turn),
-            Self::Client(client) => client.step(input, turn),
+            Self::Server(server) => server.step(input, ctx),
+            Self::Client(client) => client.step(input, ctx),
         }
     }
 
-    fn tear(write: Write<Shards>, rng: &mut Rng) -> Option<Write<Shards>> {
-        <Host<Shards> as Machine>::tear(write, rng)
+    fn tear_write(write: Write<ShardsApp>, rng: &mut Rng) -> Option<Write<ShardsApp>> {
+        <Host<ShardsApp> as Machine>::tear_write(write, rng)
     }
 
-    fn wiped_disk(_: &Self::Config) -> Durable<Shards> {
+    fn wiped_disk(_: &Self::Config) -> Durable<ShardsApp> {
         Durable::blank()
     }
 
-    fn corrupt(durable: &mut Durable<Shards>, rng: &mut Rng) -> bool {
-        <Host<Shards> as Machine>::corrupt(durable, rng)
+    fn corrupt(durable: &mut Durable<ShardsApp>, rng: &mut Rng) -> bool {
+        <Host<ShardsApp> as Machine>::corrupt(durable, rng)
     }
 
-    fn disk_bytes(durable: &Durable<Shards>) -> u64 {
+    fn disk_bytes(durable: &Durable<ShardsApp>) -> u64 {
         durable.bytes()
     }
 
@@ -79,11 +79,11 @@ impl Machine for Process {
 
     #[inline]
     fn abridged(message: &Message, digest: u64) -> Option<Message> {
-        let Message::Groups(envelope) = message else { return None };
-        Some(Message::Label(Label::of(envelope, digest)))
+        let Message::Raft(envelope) = message else { return None };
+        Some(Message::Label(EnvelopeSummary::of(envelope, digest)))
     }
 
-    fn write_bytes(write: &Write<Shards>) -> u64 {
+    fn write_bytes(write: &Write<ShardsApp>) -> u64 {
         write.bytes()
     }
 }

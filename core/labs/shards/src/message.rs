@@ -1,48 +1,48 @@
 //! Messages, timers, external requests and trace events.
 
-use super::app::{Happened, Shards};
+use super::app::{ApplyResult, ShardsApp};
+use super::chunk::{CopyCursor, MigrationChunk};
 use super::configuration::{Configuration, ShardId};
-use super::controller::Order;
-use super::copy::{Mark, Piece};
-use super::data::Call;
-use super::region::apart::Ground;
-use super::region::balance::Step;
-use super::region::plan::{Opinion, Report};
-use super::store::Stepped;
-use super::whereabouts::Whereabouts;
+use super::controller::ControllerCommand;
+use super::data::ClientRequest;
+use super::region::balance::BalanceStep;
+use super::region::placement_driver::MoveCause;
+use super::region::plan::{GroupReport, HoldReason};
+use super::routing_hint::RoutingHint;
+use super::store::TxnStepResult;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::tagged;
-use shardlab_base::{Form, NodeId, Span};
-use shardlab_raft::host::{self, Envelope, GroupId, Label};
+use shardlab_base::{Duration, MessageClass, NodeId};
+use shardlab_raft::host::{self, Envelope, EnvelopeSummary, GroupId};
 use shardlab_raft::{Index, Role, Term};
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{Op, Outcome};
 use shardlab_storage::Key;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Forward {
+pub struct ForwardedRequest {
     pub client: NodeId,
     pub group: GroupId,
-    pub call: Rc<Call>,
+    pub request: Rc<ClientRequest>,
     /// Epoch at which `group` owns the shard.
-    pub number: u32,
+    pub epoch: u32,
     /// Allows a follower to relay the request to its leader.
-    pub is_first: bool,
+    pub may_redirect: bool,
     /// The group that forwarded or is holding the request.
-    pub by: GroupId,
+    pub via: GroupId,
     /// Hop budget, if this is a copy searching for a previous owner.
-    pub seeks: Option<u32>,
+    pub hops_left: Option<u32>,
 }
 
 /// Omits `via`, which the trace hash covers through the causing event.
-impl Hash for Forward {
+impl Hash for ForwardedRequest {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.client, self.group, &self.call, self.number, self.is_first).hash(state);
-        if let Some(seeks) = self.seeks {
-            seeks.hash(state);
+        (self.client, self.group, &self.request, self.epoch, self.may_redirect).hash(state);
+        if let Some(hops_left) = self.hops_left {
+            hops_left.hash(state);
         }
     }
 }
@@ -51,9 +51,9 @@ impl Hash for Forward {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[repr(u32)]
 pub enum Message {
-    Groups(Rc<Envelope<Shards>>),
-    Call(GroupId, Rc<Call>),
-    Answer {
+    Raft(Rc<Envelope<ShardsApp>>),
+    Request(GroupId, Rc<ClientRequest>),
+    Response {
         op: u32,
         outcome: Outcome,
     },
@@ -65,25 +65,25 @@ pub enum Message {
     NotServed {
         op: u32,
         /// The rejecting group's epoch.
-        number: u32,
-        whereabouts: Rc<Whereabouts>,
+        epoch: u32,
+        hint: Rc<RoutingHint>,
     },
-    Ask {
+    GetConfigurations {
         /// Latest epoch known to the sender.
         after: u32,
         /// Return only the latest configuration.
         last: bool,
     },
     /// A controller command and its unique ID.
-    Order(u64, Rc<Order>),
+    Controller(u64, Rc<ControllerCommand>),
     Configurations(Rc<[Rc<Configuration>]>),
-    Piece(Rc<Piece>),
+    Chunk(Rc<MigrationChunk>),
     /// Target to source: the committed copy cursor.
-    Copied {
+    ChunkAck {
         group: GroupId,
         shard: ShardId,
-        number: u32,
-        mark: Box<Mark>,
+        epoch: u32,
+        cursor: Box<CopyCursor>,
         /// The target has adopted `epoch`.
         awaited: bool,
     },
@@ -91,116 +91,120 @@ pub enum Message {
     Fetch {
         group: GroupId,
         shard: ShardId,
-        number: u32,
+        epoch: u32,
         key: Key,
     },
     /// Target to source: the whole shard is committed.
-    Taken {
+    MigrationComplete {
         group: GroupId,
         shard: ShardId,
-        number: u32,
+        epoch: u32,
     },
-    Doubled {
+    DualWriteAck {
         group: GroupId,
         shard: ShardId,
-        number: u32,
+        epoch: u32,
         version: u64,
-        mark: Box<Mark>,
+        cursor: Box<CopyCursor>,
     },
     /// Source to target.
-    Recall {
+    AbortMigration {
         group: GroupId,
         shard: ShardId,
-        number: u32,
+        epoch: u32,
     },
     /// Target to source: the shard will never be accepted at this epoch.
-    Forgone {
+    MigrationAborted {
         group: GroupId,
         shard: ShardId,
-        number: u32,
+        epoch: u32,
     },
     /// Leader hint between servers.
-    Elsewhere {
+    Redirect {
         group: GroupId,
         leader: Option<NodeId>,
     },
     /// Controller to server, with the latest epoch.
-    Weigh(u32),
-    Weighed(Rc<Report>),
+    GetLoad(u32),
+    LoadReport(Rc<GroupReport>),
     /// Reply to `GetLoad` from a server that leads no group.
     Idle,
-    Lead(GroupId, NodeId),
+    TransferLeader(GroupId, NodeId),
     /// Asks whether the sender's replica is still a member.
-    Spare(GroupId),
+    CheckMembership(GroupId),
     /// The recipient is not a member as of this commit index.
-    Retire(GroupId, Index),
-    Forward(Box<Forward>),
-    Stepped(Rc<Stepped>),
+    RemoveReplica(GroupId, Index),
+    Forward(Box<ForwardedRequest>),
+    TxnResponse(Rc<TxnStepResult>),
     /// The request with this sequence number hit a lock on the key.
     Locked(u32, Key),
     /// Trace summary of a `Raft` message. Never sent.
     // Must stay last: serde counts skipped variants when it encodes, but not when it decodes.
     #[serde(skip)]
-    Label(Label),
+    Label(EnvelopeSummary),
 }
 
 tagged!(Message {
-    0 Groups(a),
-    1 Call(a, b),
-    2 Answer { op, outcome },
+    0 Raft(a),
+    1 Request(a, b),
+    2 Response { op, outcome },
     3 NotLeader { op, group, leader },
-    4 NotServed { op, number, whereabouts },
-    5 Ask { after, last },
+    4 NotServed { op, epoch, hint },
+    5 GetConfigurations { after, last },
     6 Configurations(a),
-    7 Piece(a),
-    8 Taken { group, shard, number },
-    9 Elsewhere { group, leader },
-    10 Order(a, b),
-    11 Copied { group, shard, number, mark, awaited },
-    12 Fetch { group, shard, number, key },
-    13 Doubled { group, shard, number, version, mark },
-    14 Recall { group, shard, number },
-    15 Forgone { group, shard, number },
-    16 Weigh(a),
-    17 Weighed(a),
+    7 Chunk(a),
+    8 MigrationComplete { group, shard, epoch },
+    9 Redirect { group, leader },
+    10 Controller(a, b),
+    11 ChunkAck { group, shard, epoch, cursor, awaited },
+    12 Fetch { group, shard, epoch, key },
+    13 DualWriteAck { group, shard, epoch, version, cursor },
+    14 AbortMigration { group, shard, epoch },
+    15 MigrationAborted { group, shard, epoch },
+    16 GetLoad(a),
+    17 LoadReport(a),
     18 Idle,
-    19 Lead(a, b),
-    20 Spare(a),
-    21 Retire(a, b),
+    19 TransferLeader(a, b),
+    20 CheckMembership(a),
+    21 RemoveReplica(a, b),
     22 Forward(a),
-    23 Stepped(a),
+    23 TxnResponse(a),
     24 Locked(a, b),
     25 Label(a),
 });
 
-const HEADER: u64 = 40;
+const HEADER_BYTES: u64 = 40;
 
 impl Message {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
-            Self::Groups(envelope) => envelope.bytes(),
+            Self::Raft(envelope) => envelope.bytes(),
             Self::Label(_) => 0,
-            Self::Call(_, call) => HEADER + 16 + call.bytes(),
-            Self::Forward(it) => HEADER + 24 + it.call.bytes(),
-            Self::Answer { outcome, .. } => HEADER + outcome.bytes(),
-            Self::Configurations(list) => HEADER + list.iter().map(|it| it.bytes()).sum::<u64>(),
-            Self::Piece(piece) => HEADER + 16 + piece.bytes(),
-            Self::Copied { .. } | Self::Fetch { .. } | Self::Doubled { .. } => HEADER + 32,
+            Self::Request(_, request) => HEADER_BYTES + 16 + request.bytes(),
+            Self::Forward(it) => HEADER_BYTES + 24 + it.request.bytes(),
+            Self::Response { outcome, .. } => HEADER_BYTES + outcome.bytes(),
+            Self::Configurations(list) => {
+                HEADER_BYTES + list.iter().map(|it| it.bytes()).sum::<u64>()
+            }
+            Self::Chunk(chunk) => HEADER_BYTES + 16 + chunk.bytes(),
+            Self::ChunkAck { .. } | Self::Fetch { .. } | Self::DualWriteAck { .. } => {
+                HEADER_BYTES + 32
+            }
             Self::NotLeader { .. }
             | Self::NotServed { .. }
-            | Self::Ask { .. }
-            | Self::Taken { .. }
-            | Self::Recall { .. }
-            | Self::Forgone { .. }
-            | Self::Weigh(_)
+            | Self::GetConfigurations { .. }
+            | Self::MigrationComplete { .. }
+            | Self::AbortMigration { .. }
+            | Self::MigrationAborted { .. }
+            | Self::GetLoad(_)
             | Self::Idle
-            | Self::Lead(..)
-            | Self::Spare(_)
-            | Self::Retire(..)
-            | Self::Elsewhere { .. } => HEADER + 8,
-            Self::Weighed(report) => HEADER + 32 * report.shards.len() as u64,
-            Self::Order(..) | Self::Stepped(_) | Self::Locked(..) => HEADER + 24,
+            | Self::TransferLeader(..)
+            | Self::CheckMembership(_)
+            | Self::RemoveReplica(..)
+            | Self::Redirect { .. } => HEADER_BYTES + 8,
+            Self::LoadReport(report) => HEADER_BYTES + 32 * report.shards.len() as u64,
+            Self::Controller(..) | Self::TxnResponse(_) | Self::Locked(..) => HEADER_BYTES + 24,
         }
     }
 
@@ -208,10 +212,10 @@ impl Message {
     #[must_use]
     pub fn entries(&self) -> u64 {
         match self {
-            Self::Groups(envelope) => envelope.entries(),
-            Self::Call(_, call) => call.what.verb.keys(),
-            Self::Forward(it) => it.call.what.verb.keys(),
-            Self::Piece(piece) => piece.items.len() as u64,
+            Self::Raft(envelope) => envelope.entries(),
+            Self::Request(_, request) => request.operation.verb.key_count(),
+            Self::Forward(it) => it.request.operation.verb.key_count(),
+            Self::Chunk(chunk) => chunk.items.len() as u64,
             _ => 0,
         }
     }
@@ -219,111 +223,111 @@ impl Message {
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Groups(envelope) => Label::of(envelope, 0).kind(),
+            Self::Raft(envelope) => EnvelopeSummary::of(envelope, 0).kind(),
             Self::Label(label) => label.kind(),
-            Self::Call(_, call) if call.what.verb.reads() => "read",
-            Self::Call(..) => "write",
+            Self::Request(_, request) if request.operation.verb.is_read() => "read",
+            Self::Request(..) => "write",
             Self::Forward(_) => "forwarded",
-            Self::Answer { .. } | Self::Stepped(_) => "answer",
+            Self::Response { .. } | Self::TxnResponse(_) => "answer",
             Self::Locked(..) => "locked",
-            Self::NotLeader { .. } | Self::Elsewhere { .. } => "elsewhere",
+            Self::NotLeader { .. } | Self::Redirect { .. } => "elsewhere",
             Self::NotServed { .. } => "not served",
-            Self::Ask { .. } => "configuration?",
+            Self::GetConfigurations { .. } => "configuration?",
             Self::Configurations(_) => "configuration",
-            Self::Piece(piece) if piece.doubled => "write for both",
-            Self::Piece(_) => "shard",
-            Self::Copied { .. } => "so far",
-            Self::Doubled { .. } => "written too",
+            Self::Chunk(chunk) if chunk.is_dual_write => "write for both",
+            Self::Chunk(_) => "shard",
+            Self::ChunkAck { .. } => "so far",
+            Self::DualWriteAck { .. } => "written too",
             Self::Fetch { .. } => "key?",
-            Self::Taken { .. } => "shard taken",
-            Self::Recall { .. } => "recall",
-            Self::Forgone { .. } => "recalled",
-            Self::Order(..) => "order",
-            Self::Weigh(_) => "load?",
-            Self::Weighed(_) | Self::Idle => "load",
-            Self::Lead(..) => "hand over",
-            Self::Spare(_) => "spare?",
-            Self::Retire(..) => "spare",
+            Self::MigrationComplete { .. } => "shard taken",
+            Self::AbortMigration { .. } => "recall",
+            Self::MigrationAborted { .. } => "recalled",
+            Self::Controller(..) => "order",
+            Self::GetLoad(_) => "load?",
+            Self::LoadReport(_) | Self::Idle => "load",
+            Self::TransferLeader(..) => "hand over",
+            Self::CheckMembership(_) => "spare?",
+            Self::RemoveReplica(..) => "spare",
         }
     }
 
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn form(&self) -> MessageClass {
         match self {
-            Self::Groups(envelope) => envelope.form(),
+            Self::Raft(envelope) => envelope.form(),
             Self::Label(label) => label.form(),
-            Self::Call(..) | Self::Forward(_) | Self::Fetch { .. } => Form::Ask,
-            Self::Answer { .. } | Self::Stepped(_) => Form::Tell,
+            Self::Request(..) | Self::Forward(_) | Self::Fetch { .. } => MessageClass::Request,
+            Self::Response { .. } | Self::TxnResponse(_) => MessageClass::Response,
             Self::NotLeader { .. }
             | Self::NotServed { .. }
-            | Self::Elsewhere { .. }
-            | Self::Locked(..) => Form::No,
-            Self::Ask { .. }
-            | Self::Order(..)
+            | Self::Redirect { .. }
+            | Self::Locked(..) => MessageClass::Reject,
+            Self::GetConfigurations { .. }
+            | Self::Controller(..)
             | Self::Configurations(_)
-            | Self::Weigh(_)
-            | Self::Weighed(_)
+            | Self::GetLoad(_)
+            | Self::LoadReport(_)
             | Self::Idle
-            | Self::Lead(..)
-            | Self::Spare(_)
-            | Self::Retire(..)
-            | Self::Recall { .. } => Form::Rule,
-            Self::Piece(_) => Form::Block,
-            Self::Taken { .. }
-            | Self::Copied { .. }
-            | Self::Doubled { .. }
-            | Self::Forgone { .. } => Form::Ack,
+            | Self::TransferLeader(..)
+            | Self::CheckMembership(_)
+            | Self::RemoveReplica(..)
+            | Self::AbortMigration { .. } => MessageClass::Control,
+            Self::Chunk(_) => MessageClass::Bulk,
+            Self::MigrationComplete { .. }
+            | Self::ChunkAck { .. }
+            | Self::DualWriteAck { .. }
+            | Self::MigrationAborted { .. } => MessageClass::Ack,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    Groups(host::Timer),
+    Raft(host::Timer),
     /// Processes the server's work queue.
     Work,
     /// Polls for configurations and retransmits.
     Poll,
-    Again,
+    Retry,
     /// Starts the next workload operation.
     Next,
     Timeout(u32),
     /// Resumes rate-limited migrations.
-    Pace,
+    Throttle,
 }
 
 tagged!(Timer {
-    0 Groups(a),
+    0 Raft(a),
     1 Work,
     2 Poll,
-    3 Again,
+    3 Retry,
     4 Next,
     5 Timeout(a),
-    6 Pace,
+    6 Throttle,
 });
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    Do(Op),
+    Execute(Op),
     /// `None` stops the workload.
-    Work(Option<Rc<Workload>>),
-    Order(u64, Rc<Order>),
+    SetWorkload(Option<Rc<Workload>>),
+    Controller(u64, Rc<ControllerCommand>),
     /// Reads as of this long ago.
-    Past(Op, Span),
-    Pair(Box<[Op; 2]>),
+    SnapshotRead(Op, Duration),
+    Transaction(Box<[Op; 2]>),
 }
 
 tagged!(Request {
-    0 Do(a),
-    1 Work(a),
-    2 Order(a, b),
-    3 Past(a, b),
-    4 Pair(a),
+    0 Execute(a),
+    1 SetWorkload(a),
+    2 Controller(a, b),
+    3 SnapshotRead(a, b),
+    4 Transaction(a),
 });
 
 #[derive(Clone, Debug)]
-pub enum Note {
-    Became {
+pub enum ShardEvent {
+    RoleChanged {
         group: GroupId,
         role: Role,
         term: Term,
@@ -331,29 +335,29 @@ pub enum Note {
     Applied {
         group: GroupId,
         index: Index,
-        what: Happened,
+        result: ApplyResult,
     },
-    TurnedAway {
+    Rejected {
         group: GroupId,
         shard: ShardId,
         key: Key,
     },
-    Sent(Rc<Piece>),
-    Paused {
+    MigrationStarted(Rc<MigrationChunk>),
+    WritePaused {
         group: GroupId,
         shard: ShardId,
         key: Key,
     },
-    Held {
+    AwaitingKey {
         group: GroupId,
         shard: ShardId,
         key: Key,
     },
-    Left(Rc<[Opinion]>),
-    Hands(Box<(Step<GroupId, NodeId>, Ground)>),
-    Retired(GroupId),
+    PlannerIdle(Rc<[HoldReason]>),
+    LeaderTransfer(Box<(BalanceStep<GroupId, NodeId>, MoveCause)>),
+    ReplicaRemoved(GroupId),
     /// A read was rejected for being this far ahead of the leader's clock.
-    Ahead(Span),
+    FutureRead(Duration),
     Forwarded {
         shard: ShardId,
         key: Key,
@@ -362,16 +366,16 @@ pub enum Note {
     },
 }
 
-tagged!(Note {
-    0 Became { group, role, term },
-    1 Applied { group, index, what },
-    2 TurnedAway { group, shard, key },
-    3 Sent(a),
-    4 Held { group, shard, key },
-    5 Paused { group, shard, key },
-    6 Left(a),
-    7 Hands(a),
-    8 Retired(a),
+tagged!(ShardEvent {
+    0 RoleChanged { group, role, term },
+    1 Applied { group, index, result },
+    2 Rejected { group, shard, key },
+    3 MigrationStarted(a),
+    4 AwaitingKey { group, shard, key },
+    5 WritePaused { group, shard, key },
+    6 PlannerIdle(a),
+    7 LeaderTransfer(a),
+    8 ReplicaRemoved(a),
     9 Forwarded { shard, key, to },
-    10 Ahead(a),
+    10 FutureRead(a),
 });

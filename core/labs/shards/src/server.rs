@@ -6,40 +6,40 @@
 //! **One write per step.** Each host input may issue a disk write and a step allows only one (see
 //! `raft::host`), so a leader's own proposals are queued as tasks.
 
-mod attend;
 mod cancel;
-mod double;
+mod commands;
+mod dual_write;
 mod forward;
-mod give;
-mod order;
+mod planner;
+mod reconcile;
 mod replica;
 mod resolve;
-mod take;
-mod weigh;
+mod source;
+mod target;
 
-use super::app::{Command, Happened, Shards};
-use super::bugs::Bugs;
-use super::configuration::{CONFIGURATIONS, CONTROLLER, Configuration, ShardId};
-use super::controller::Order;
-use super::copy::Piece;
-use super::data::{Call, Stamp};
-use super::machine::ProcessTurn;
-use super::message::{Message, Note, Request, Timer};
-use super::pace::Pace;
-use super::region::plan::Policy;
-use super::region::tally::Tally;
-use super::store::{Founding, Manner};
-use super::stream::Stream;
-use super::way::Way;
+use super::app::{ApplyResult, ShardCommand, ShardsApp};
+use super::bugs::BugSet;
+use super::chunk::MigrationChunk;
+use super::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ShardId};
+use super::controller::ControllerCommand;
+use super::data::{ClientRequest, MvccTimestamp};
+use super::machine::ProcessContext;
+use super::message::{Message, Request, ShardEvent, Timer};
+use super::migration_control::MigrationControl;
+use super::region::load_tracker::LoadTracker;
+use super::region::plan::PlannerPolicy;
+use super::store::{GroupBootstrap, StoreFeatures};
+use super::strategy::MigrationStrategy;
+use super::stream::WriteStream;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::machine::{Effect, Input, Machine, RequestId, Turn};
-use shardlab_base::{NodeId, Span, Time};
-use shardlab_raft::host::{self, Durable, GroupId, Host, Member};
+use shardlab_base::machine::{Context, Effect, Input, Machine, RequestId};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::host::{self, Durable, GroupId, GroupReplica, Host};
 use shardlab_raft::machine::{Reply as RaftReply, Request as RaftRequest};
 use shardlab_raft::{self as raft, EntryId, Role};
-use shardlab_runtime::client::{Outcome, Reply, Verb};
+use shardlab_runtime::client::{OpKind, Outcome, Reply};
 use shardlab_storage::Item;
 
 #[derive(Clone, Debug)]
@@ -47,149 +47,149 @@ pub struct ServerConfig {
     pub host: Rc<host::Config>,
     pub controllers: Rc<[NodeId]>,
     pub machines: Rc<[NodeId]>,
-    pub first: Rc<Configuration>,
-    pub foundings: Vec<Rc<Founding>>,
+    pub initial_config: Rc<Configuration>,
+    pub bootstraps: Vec<Rc<GroupBootstrap>>,
     /// Non-empty only on the node that reports preloaded data.
-    pub loaded: Rc<[Item]>,
-    pub poll: Span,
-    pub lock_ttl: Span,
-    pub way: Way,
+    pub preloaded: Rc<[Item]>,
+    pub poll_interval: Duration,
+    pub lock_ttl: Duration,
+    pub strategy: MigrationStrategy,
     /// Send a checksum with each migration's final chunk.
     pub verifies: bool,
     /// `None` disables automatic splitting, merging and balancing.
-    pub policy: Option<Policy>,
-    pub manner: Manner,
-    pub bugs: Bugs,
+    pub policy: Option<PlannerPolicy>,
+    pub features: StoreFeatures,
+    pub bugs: BugSet,
 }
 
 #[derive(Clone, Debug)]
-struct Open {
+struct InFlightRequest {
     group: GroupId,
-    mark: EntryId,
+    entry_id: EntryId,
     client: NodeId,
-    call: Rc<Call>,
+    call: Rc<ClientRequest>,
 }
 
 #[derive(Clone, Debug)]
-enum Work {
-    Propose(GroupId, u64, Command),
-    Ask(host::Request<Shards>),
-    Call(NodeId, GroupId, Rc<Call>),
+enum Task {
+    Propose(GroupId, u64, ShardCommand),
+    Host(host::Request<ShardsApp>),
+    Client(NodeId, GroupId, Rc<ClientRequest>),
 }
 
 /// A recent proposal. `entry_id` is at or shortly after its log position.
 #[derive(Clone, Copy, Debug)]
-struct Proposed {
+struct Proposal {
     at: Time,
     group: GroupId,
-    mark: Option<EntryId>,
+    entry_id: Option<EntryId>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Server {
     config: Rc<ServerConfig>,
-    host: Host<Shards>,
+    host: Host<ShardsApp>,
     /// Gapless history from epoch 1.
-    known: Vec<Rc<Configuration>>,
+    configurations: Vec<Rc<Configuration>>,
     /// Index of the polled controller, and whether it has replied.
-    asks: (usize, bool),
-    orders: Vec<(u64, Rc<Order>)>,
+    poll_target: (usize, bool),
+    pending_commands: Vec<(u64, Rc<ControllerCommand>)>,
     /// Set once the original disk has been lost.
-    disk: Option<u64>,
-    told_disk: Option<Time>,
+    disk_id: Option<u64>,
+    disk_announced_at: Option<Time>,
     /// Local replicas have been created up to this epoch.
-    placed: usize,
-    open: Vec<Open>,
-    work: VecDeque<Work>,
+    placed_epoch: usize,
+    in_flight: Vec<InFlightRequest>,
+    tasks: VecDeque<Task>,
     /// Keyed by digest, to suppress duplicate proposals.
-    proposed: BTreeMap<u64, Proposed>,
+    proposed: BTreeMap<u64, Proposal>,
     /// Leader hints for other groups.
     leaders: BTreeMap<GroupId, NodeId>,
-    hailed: BTreeMap<GroupId, Time>,
+    ready_announced_at: BTreeMap<GroupId, Time>,
     /// Outgoing migrations by shard and epoch.
-    copies: BTreeMap<(ShardId, u32), give::Copy>,
+    transfers: BTreeMap<(ShardId, u32), source::Transfer>,
     /// Received but unapplied chunks, with their senders.
-    arrived: BTreeMap<(ShardId, u32), (NodeId, Rc<Piece>)>,
+    pending_chunks: BTreeMap<(ShardId, u32), (NodeId, Rc<MigrationChunk>)>,
     /// Requests waiting for a key or shard to arrive.
-    held: Vec<take::Held>,
-    pace: Pace,
-    recalled: BTreeMap<(ShardId, u32), Time>,
-    free_at: Time,
-    streams: BTreeMap<(ShardId, u32), Stream>,
-    doubled: Vec<double::Doubled>,
-    doubling: Vec<(NodeId, Rc<Piece>)>,
+    blocked: Vec<target::BlockedRequest>,
+    migration_control: MigrationControl,
+    abort_sent_at: BTreeMap<(ShardId, u32), Time>,
+    throttled_until: Time,
+    streams: BTreeMap<(ShardId, u32), WriteStream>,
+    unacked_dual_writes: Vec<dual_write::PendingDualWrite>,
+    incoming_dual_writes: Vec<(NodeId, Rc<MigrationChunk>)>,
     /// Start of each shard's pre-cutover write pause.
     pauses: BTreeMap<(GroupId, ShardId), Time>,
-    still: Vec<double::Still>,
-    watched: Vec<resolve::Watched>,
-    tallies: BTreeMap<(GroupId, ShardId), Tally>,
-    planner: weigh::Planner,
+    paused_writes: Vec<dual_write::PausedWrite>,
+    watched_locks: Vec<resolve::WatchedLock>,
+    load_trackers: BTreeMap<(GroupId, ShardId), LoadTracker>,
+    planner: planner::Planner,
     /// Set if a locally led group had work since the last poll; the controller always has. Changes
     /// are reconciled immediately, so a poll can otherwise skip reconciliation.
-    is_stirred: bool,
+    needs_reconcile: bool,
     /// Reused across steps to avoid allocation, as is `reconcile_buffer`.
-    room: Vec<Effect<Host<Shards>>>,
-    attended: VecDeque<GroupId>,
+    effect_buffer: Vec<Effect<Host<ShardsApp>>>,
+    reconcile_buffer: VecDeque<GroupId>,
 }
 
-const OPEN_MAX: usize = 10_000;
+const MAX_IN_FLIGHT: usize = 10_000;
 /// Bounds how far a read may be ahead of the leader's clock, as in CockroachDB, because it pushes
 /// all later writes.
-const AHEAD_MAX: Span = Span::millis(500);
-const AGAIN: Span = Span::millis(250);
+const MAX_CLOCK_OFFSET: Duration = Duration::millis(500);
+const RETRY_INTERVAL: Duration = Duration::millis(250);
 
 impl Server {
     pub fn boot(
         config: &Rc<ServerConfig>,
-        durable: &Durable<Shards>,
-        turn: &mut ProcessTurn<'_>,
+        durable: &Durable<ShardsApp>,
+        ctx: &mut ProcessContext<'_>,
     ) -> Self {
         // Stagger the polls of nodes that start together.
-        let first = Span(turn.rng.below(config.poll.0.max(1)));
-        turn.arm(Timer::Poll, first);
+        let jitter = Duration(ctx.rng.below(config.poll_interval.0.max(1)));
+        ctx.set_timer(Timer::Poll, jitter);
         let mut effects = Vec::new();
-        let chance = turn.rng.bits();
-        let own = Rc::new(host::Config { chance, ..(*config.host).clone() });
+        let seed = ctx.rng.next_u64();
+        let host_config = Rc::new(host::Config { seed, ..(*config.host).clone() });
         let host = {
-            let mut inner = Turn::new(turn.id, turn.now, turn.rng, &mut effects);
-            (inner.wall, inner.landed) = (turn.wall, turn.landed);
-            Host::boot(&own, durable, &mut inner)
+            let mut inner = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
+            (inner.wall, inner.completed_writes) = (ctx.wall, ctx.completed_writes);
+            Host::boot(&host_config, durable, &mut inner)
         };
         let mut server = Self {
             config: config.clone(),
             host,
-            known: Vec::from([config.first.clone()]),
-            asks: (turn.id.index(), true),
-            orders: Vec::new(),
-            disk: durable.name,
-            told_disk: None,
-            placed: 1,
-            open: Vec::new(),
-            work: VecDeque::new(),
+            configurations: Vec::from([config.initial_config.clone()]),
+            poll_target: (ctx.id.index(), true),
+            pending_commands: Vec::new(),
+            disk_id: durable.disk_id,
+            disk_announced_at: None,
+            placed_epoch: 1,
+            in_flight: Vec::new(),
+            tasks: VecDeque::new(),
             proposed: BTreeMap::new(),
             leaders: BTreeMap::new(),
-            hailed: BTreeMap::new(),
-            copies: BTreeMap::new(),
-            arrived: BTreeMap::new(),
-            held: Vec::new(),
-            pace: Pace::default(),
-            recalled: BTreeMap::new(),
-            free_at: Time::ZERO,
+            ready_announced_at: BTreeMap::new(),
+            transfers: BTreeMap::new(),
+            pending_chunks: BTreeMap::new(),
+            blocked: Vec::new(),
+            migration_control: MigrationControl::default(),
+            abort_sent_at: BTreeMap::new(),
+            throttled_until: Time::ZERO,
             streams: BTreeMap::new(),
-            doubled: Vec::new(),
-            doubling: Vec::new(),
+            unacked_dual_writes: Vec::new(),
+            incoming_dual_writes: Vec::new(),
             pauses: BTreeMap::new(),
-            still: Vec::new(),
-            watched: Vec::new(),
-            tallies: BTreeMap::new(),
-            planner: weigh::Planner::new(turn.now),
-            is_stirred: false,
-            room: Vec::new(),
-            attended: VecDeque::new(),
+            paused_writes: Vec::new(),
+            watched_locks: Vec::new(),
+            load_trackers: BTreeMap::new(),
+            planner: planner::Planner::new(ctx.now),
+            needs_reconcile: false,
+            effect_buffer: Vec::new(),
+            reconcile_buffer: VecDeque::new(),
         };
-        server.settle(effects, None, turn);
-        if durable.emptied && durable.name.is_none() {
-            server.name_disk(turn);
+        server.process_effects(effects, None, ctx);
+        if durable.wiped && durable.disk_id.is_none() {
+            server.assign_disk_id(ctx);
         }
         server
     }
@@ -199,259 +199,279 @@ impl Server {
         &self.config
     }
 
-    pub fn replicas(&self) -> impl Iterator<Item = (GroupId, &Member<Shards>)> {
+    pub fn replicas(&self) -> impl Iterator<Item = (GroupId, &GroupReplica<ShardsApp>)> {
         self.host.members()
     }
 
-    pub fn step(&mut self, input: Input<super::Process>, turn: &mut ProcessTurn<'_>) {
+    pub fn step(&mut self, input: Input<super::Process>, ctx: &mut ProcessContext<'_>) {
         match input {
-            Input::Message { from, message: Message::Groups(message) } => {
-                return self.drive(Input::Message { from, message }, None, turn);
+            Input::Message { from, message: Message::Raft(message) } => {
+                return self.step_host(Input::Message { from, message }, None, ctx);
             }
-            Input::Message { from, message: Message::Call(group, call) } => {
-                return self.call(from, group, &call, turn);
+            Input::Message { from, message: Message::Request(group, call) } => {
+                return self.handle_request(from, group, &call, ctx);
             }
             Input::Message { message: Message::Forward(it), .. } => {
-                return self.forwarded(&it, turn);
+                return self.on_forwarded(&it, ctx);
             }
-            Input::Timer(Timer::Groups(timer)) => {
-                return self.drive(Input::Timer(timer), None, turn);
+            Input::Timer(Timer::Raft(timer)) => {
+                return self.step_host(Input::Timer(timer), None, ctx);
             }
-            Input::Timer(Timer::Work) => return self.take_up(turn),
-            Input::Message { from, message } => self.receive(from, message, turn),
-            Input::Timer(Timer::Poll) => self.poll(turn),
-            Input::Timer(Timer::Pace) => self.attend_all(turn),
-            Input::Timer(Timer::Again | Timer::Next | Timer::Timeout(_)) => {}
+            Input::Timer(Timer::Work) => return self.run_next_task(ctx),
+            Input::Message { from, message } => self.receive(from, message, ctx),
+            Input::Timer(Timer::Poll) => self.poll(ctx),
+            Input::Timer(Timer::Throttle) => self.reconcile_all(ctx),
+            Input::Timer(Timer::Retry | Timer::Next | Timer::Timeout(_)) => {}
             Input::Request { id, request } => {
-                turn.reply(id, Reply::Noted);
-                if let Request::Order(number, order) = request {
-                    self.ordered(number, order, turn);
+                ctx.reply(id, Reply::Accepted);
+                if let Request::Controller(number, order) = request {
+                    self.on_command(number, order, ctx);
                 }
             }
-            Input::WriteFailed(_) => return turn.halt(),
+            Input::WriteFailed(_) => return ctx.halt(),
         }
-        self.go_on(turn);
+        self.schedule_tasks(ctx);
     }
 
     /// Call before issuing a write, or the timer would wait for that write.
-    fn go_on(&self, turn: &mut ProcessTurn<'_>) {
-        if !self.work.is_empty() {
-            turn.arm(Timer::Work, Span::ZERO);
+    fn schedule_tasks(&self, ctx: &mut ProcessContext<'_>) {
+        if !self.tasks.is_empty() {
+            ctx.set_timer(Timer::Work, Duration::ZERO);
         }
     }
 
     /// Excludes the controller group.
     pub(super) fn groups_led(&self) -> u32 {
         let groups = self.host.members().map(|(group, _)| group);
-        groups.filter(|group| *group != CONTROLLER && self.led(*group).is_some()).count() as u32
+        groups.filter(|group| *group != CONTROLLER && self.local_leader(*group).is_some()).count()
+            as u32
     }
 
-    pub(super) fn led(&self, group: GroupId) -> Option<&Member<Shards>> {
+    pub(super) fn local_leader(&self, group: GroupId) -> Option<&GroupReplica<ShardsApp>> {
         self.host.member(group).filter(|it| it.node().role() == Role::Leader)
     }
 
     // --- The host --------------------------------------------------------------------------------
 
     /// Call at most once per step. `client` is the originator of a proposal.
-    fn drive(
+    fn step_host(
         &mut self,
-        input: Input<Host<Shards>>,
-        client: Option<(GroupId, NodeId, &Rc<Call>)>,
-        turn: &mut ProcessTurn<'_>,
+        input: Input<Host<ShardsApp>>,
+        client: Option<(GroupId, NodeId, &Rc<ClientRequest>)>,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let mut effects = core::mem::take(&mut self.room);
+        let mut effects = core::mem::take(&mut self.effect_buffer);
         {
-            let mut inner = Turn::new(turn.id, turn.now, turn.rng, &mut effects);
-            (inner.wall, inner.landed) = (turn.wall, turn.landed);
+            let mut inner = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
+            (inner.wall, inner.completed_writes) = (ctx.wall, ctx.completed_writes);
             self.host.step(input, &mut inner);
         }
-        self.settle(effects, client, turn);
+        self.process_effects(effects, client, ctx);
     }
 
     /// Responds to applied entries before emitting the host's effects: committed results need not
     /// wait for this step's write.
-    fn settle(
+    fn process_effects(
         &mut self,
-        mut effects: Vec<Effect<Host<Shards>>>,
-        client: Option<(GroupId, NodeId, &Rc<Call>)>,
-        turn: &mut ProcessTurn<'_>,
+        mut effects: Vec<Effect<Host<ShardsApp>>>,
+        client: Option<(GroupId, NodeId, &Rc<ClientRequest>)>,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let mut led = core::mem::take(&mut self.attended);
+        let mut to_reconcile = core::mem::take(&mut self.reconcile_buffer);
         for effect in &effects {
             match effect {
                 Effect::Reply { reply: host::Reply::Group(reply), .. } => {
                     let Some((group, client, call)) = client else { continue };
                     match reply {
-                        RaftReply::Proposed(mark) => {
-                            self.open.push(Open { group, mark: *mark, client, call: call.clone() });
+                        RaftReply::Proposed(entry_id) => {
+                            self.in_flight.push(InFlightRequest {
+                                group,
+                                entry_id: *entry_id,
+                                client,
+                                call: call.clone(),
+                            });
                         }
-                        _ => self.turn_away(group, client, call.op, turn),
+                        _ => self.reply_not_leader(group, client, call.op, ctx),
                     }
                 }
-                Effect::Note(host::Note::Raft(group, raft::Note::Became { role, term, .. })) => {
+                Effect::Trace(host::HostEvent::Raft(
+                    group,
+                    raft::RaftEvent::RoleChanged { role, term, .. },
+                )) => {
                     let (group, role, term) = (*group, *role, *term);
-                    turn.note(Note::Became { group, role, term });
-                    led.push_back(group);
+                    ctx.trace(ShardEvent::RoleChanged { group, role, term });
+                    to_reconcile.push_back(group);
                 }
                 _ => {}
             }
         }
-        while let Some((group, mark, what)) = self.host.take_applied() {
-            if self.led(group).is_some() && !led.contains(&group) {
-                led.push_back(group);
+        while let Some((group, entry_id, result)) = self.host.take_applied() {
+            if self.local_leader(group).is_some() && !to_reconcile.contains(&group) {
+                to_reconcile.push_back(group);
             }
-            self.answer(group, mark, &what, turn);
-            self.confirm(group, &what, turn);
-            if what != Happened::Nothing {
-                turn.note(Note::Applied { group, index: mark.index, what });
+            self.respond(group, entry_id, &result, ctx);
+            self.acknowledge(group, &result, ctx);
+            if result != ApplyResult::NoOp {
+                ctx.trace(ShardEvent::Applied { group, index: entry_id.index, result });
             }
         }
-        self.close(turn);
-        while let Some(group) = led.pop_front() {
-            self.attend(group, turn);
+        self.fail_superseded(ctx);
+        while let Some(group) = to_reconcile.pop_front() {
+            self.reconcile(group, ctx);
         }
-        self.attended = led;
-        self.go_on(turn);
+        self.reconcile_buffer = to_reconcile;
+        self.schedule_tasks(ctx);
         for effect in effects.drain(..) {
-            say(effect, turn);
+            emit_effect(effect, ctx);
         }
-        self.room = effects;
+        self.effect_buffer = effects;
     }
 
     /// Batches consecutive proposals for the same group.
     #[cold]
-    fn take_up(&mut self, turn: &mut ProcessTurn<'_>) {
-        let request = match self.work.pop_front() {
+    fn run_next_task(&mut self, ctx: &mut ProcessContext<'_>) {
+        let request = match self.tasks.pop_front() {
             None => return,
-            Some(Work::Ask(request)) => request,
-            Some(Work::Call(client, group, call)) => {
-                self.call(client, group, &call, turn);
-                return self.go_on(turn);
+            Some(Task::Host(request)) => request,
+            Some(Task::Client(client, group, call)) => {
+                self.handle_request(client, group, &call, ctx);
+                return self.schedule_tasks(ctx);
             }
-            Some(Work::Propose(group, digest, command)) => {
+            Some(Task::Propose(group, digest, command)) => {
                 let (mut digests, mut commands) = (Vec::from([digest]), Vec::from([command]));
-                while let Some(Work::Propose(next, ..)) = self.work.front()
+                while let Some(Task::Propose(next, ..)) = self.tasks.front()
                     && *next == group
-                    && let Some(Work::Propose(_, digest, command)) = self.work.pop_front()
+                    && let Some(Task::Propose(_, digest, command)) = self.tasks.pop_front()
                 {
                     digests.push(digest);
                     commands.push(command);
                 }
                 let request = host::Request::Group(group, RaftRequest::Propose(commands));
-                self.drive(Input::Request { id: RequestId(0), request }, None, turn);
-                let mark = self.led(group).map(|it| it.node().log().last());
+                self.step_host(Input::Request { id: RequestId(0), request }, None, ctx);
+                let entry_id = self.local_leader(group).map(|it| it.node().log().last());
                 for digest in digests {
                     if let Some(proposed) = self.proposed.get_mut(&digest) {
-                        proposed.mark = mark;
+                        proposed.entry_id = entry_id;
                     }
                 }
                 return;
             }
         };
-        self.drive(Input::Request { id: RequestId(0), request }, None, turn);
+        self.step_host(Input::Request { id: RequestId(0), request }, None, ctx);
     }
 
     // --- Clients ---------------------------------------------------------------------------------
 
-    fn call(
+    fn handle_request(
         &mut self,
         client: NodeId,
         group: GroupId,
-        call: &Rc<Call>,
-        turn: &mut ProcessTurn<'_>,
+        call: &Rc<ClientRequest>,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(member) = self.led(group).filter(|_| self.open.len() < OPEN_MAX) else {
-            return self.turn_away(group, client, call.op, turn);
+        let Some(member) =
+            self.local_leader(group).filter(|_| self.in_flight.len() < MAX_IN_FLIGHT)
+        else {
+            return self.reply_not_leader(group, client, call.op, ctx);
         };
-        let ahead = call.at.map_or(Span::ZERO, |at| Time(at.span().0).since(turn.wall));
-        if ahead > AHEAD_MAX {
-            turn.note(Note::Ahead(ahead));
-            return turn.send(client, Message::Answer { op: call.op, outcome: Outcome::Refused });
+        let ahead =
+            call.timestamp.map_or(Duration::ZERO, |at| Time(at.to_duration().0).since(ctx.wall));
+        if ahead > MAX_CLOCK_OFFSET {
+            ctx.trace(ShardEvent::FutureRead(ahead));
+            return ctx.send(client, Message::Response { op: call.op, outcome: Outcome::Refused });
         }
         let store = &member.state().store;
-        let shard = store.configuration().map(|_| store.meant(call));
+        let shard = store.configuration().map(|_| store.shard_for(call));
         match shard {
             Some(shard) if store.serves(shard) => {
-                let scans = matches!(call.what.verb, Verb::Scan(_));
-                if !scans && store.lacks(shard, &call.what.key).is_some() {
-                    return self.hold(client, (group, shard), call, turn);
+                let scans = matches!(call.operation.verb, OpKind::Scan(_));
+                if !scans && store.fetch_source(shard, &call.operation.key).is_some() {
+                    return self.block_on_key(client, (group, shard), call, ctx);
                 }
-                if self.holds_back(client, (group, shard), call, turn) {
+                if self.defer_if_paused(client, (group, shard), call, ctx) {
                     return;
                 }
             }
-            Some(shard) if self.forwards(call) => {
-                return self.pass_on(client, (group, shard), call, None, turn);
+            Some(shard) if self.should_forward(call) => {
+                return self.forward_or_hold(client, (group, shard), call, None, ctx);
             }
             _ => {
-                let (shard, key) = (shard.unwrap_or_default(), call.what.key.clone());
-                turn.send(client, self.not_served(call, group, shard));
-                turn.note(Note::TurnedAway { group, shard, key });
+                let (shard, key) = (shard.unwrap_or_default(), call.operation.key.clone());
+                ctx.send(client, self.not_served(call, group, shard));
+                ctx.trace(ShardEvent::Rejected { group, shard, key });
                 return;
             }
         }
         if let Some(shard) = shard {
-            self.tally((group, shard), &call.what.key, turn);
+            self.record_load((group, shard), &call.operation.key, ctx);
         }
         let mut entry = call.clone();
-        if self.config.manner.versions.is_some() && !call.what.verb.reads() {
-            Rc::make_mut(&mut entry).at = Some(Stamp::before(turn.wall, Span::ZERO));
+        if self.config.features.version_retention.is_some() && !call.operation.verb.is_read() {
+            Rc::make_mut(&mut entry).timestamp =
+                Some(MvccTimestamp::before(ctx.wall, Duration::ZERO));
         }
-        let propose = RaftRequest::Propose(Vec::from([Command::Call(entry)]));
+        let propose = RaftRequest::Propose(Vec::from([ShardCommand::Client(entry)]));
         let request = host::Request::Group(group, propose);
         let client = Some((group, client, call));
-        self.drive(Input::Request { id: RequestId(0), request }, client, turn);
+        self.step_host(Input::Request { id: RequestId(0), request }, client, ctx);
     }
 
     #[cold]
-    fn turn_away(&self, group: GroupId, client: NodeId, op: u32, turn: &mut ProcessTurn<'_>) {
-        let leader = self.leader(group, turn.id).or_else(|| self.successor(group, op, turn.id));
-        turn.send(client, Message::NotLeader { op, group, leader });
+    fn reply_not_leader(
+        &self,
+        group: GroupId,
+        client: NodeId,
+        op: u32,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let leader =
+            self.remote_leader(group, ctx.id).or_else(|| self.relocated_replica(group, op, ctx.id));
+        ctx.send(client, Message::NotLeader { op, group, leader });
     }
 
-    fn leader(&self, group: GroupId, own: NodeId) -> Option<NodeId> {
+    fn remote_leader(&self, group: GroupId, self_id: NodeId) -> Option<NodeId> {
         let member = self.host.member(group)?;
-        member.node().leader().filter(|leader| *leader != own)
+        member.node().leader().filter(|leader| *leader != self_id)
     }
 
-    fn answer(
+    fn respond(
         &mut self,
         group: GroupId,
-        mark: EntryId,
-        what: &Happened,
-        turn: &mut ProcessTurn<'_>,
+        entry_id: EntryId,
+        result: &ApplyResult,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let is_it = |open: &Open| open.group == group && open.mark == mark;
-        let at = self.open.iter().position(is_it);
-        let open = at.map(|at| self.open.swap_remove(at));
-        let waits = open.as_ref().map(|it| (it.client, it.call.op));
-        if let Happened::Stepped(_) | Happened::Locked(_) = what {
-            return self.answer_lock(group, waits, what, turn);
+        let predicate = |open: &InFlightRequest| open.group == group && open.entry_id == entry_id;
+        let at = self.in_flight.iter().position(predicate);
+        let open = at.map(|at| self.in_flight.swap_remove(at));
+        let waiter = open.as_ref().map(|it| (it.client, it.call.op));
+        if let ApplyResult::TxnStep(_) | ApplyResult::Locked(_) = result {
+            return self.respond_txn(group, waiter, result, ctx);
         }
-        if self.follow_write(group, waits, what, turn) {
+        if self.mirror_write(group, waiter, result, ctx) {
             return;
         }
-        let Some(Open { client, call, .. }) = open else { return };
+        let Some(InFlightRequest { client, call, .. }) = open else { return };
         let op = call.op;
-        match what {
-            Happened::Done { outcome, .. } => {
-                turn.send(client, Message::Answer { op, outcome: outcome.clone() });
+        match result {
+            ApplyResult::Executed { outcome, .. } => {
+                ctx.send(client, Message::Response { op, outcome: outcome.clone() });
             }
-            Happened::Read(read) => {
-                turn.send(client, Message::Answer { op, outcome: read.outcome.clone() });
+            ApplyResult::Read(read) => {
+                ctx.send(client, Message::Response { op, outcome: read.outcome.clone() });
             }
             // The request was logged after the entry that handed the shard off.
-            Happened::NotServed(_) if self.forwards(&call) => {
-                self.work.push_back(Work::Call(client, group, call));
+            ApplyResult::NotServed(_) if self.should_forward(&call) => {
+                self.tasks.push_back(Task::Client(client, group, call));
             }
-            Happened::NotServed(shard) => {
-                turn.send(client, self.not_served(&call, group, *shard));
+            ApplyResult::NotServed(shard) => {
+                ctx.send(client, self.not_served(&call, group, *shard));
                 // With forwarding on, metrics cannot infer a rejection from the entry alone.
-                if self.config.manner.forwards {
-                    turn.note(Note::TurnedAway {
+                if self.config.features.forwards {
+                    ctx.trace(ShardEvent::Rejected {
                         group,
                         shard: *shard,
-                        key: call.what.key.clone(),
+                        key: call.operation.key.clone(),
                     });
                 }
             }
@@ -461,88 +481,100 @@ impl Server {
     }
 
     /// Rejects requests whose log position was taken by another entry.
-    fn close(&mut self, turn: &mut ProcessTurn<'_>) {
+    fn fail_superseded(&mut self, ctx: &mut ProcessContext<'_>) {
         let host = &self.host;
-        let is_gone = |open: &Open| {
-            host.member(open.group).is_none_or(|it| it.node().applied() >= open.mark.index)
+        let is_superseded = |open: &InFlightRequest| {
+            host.member(open.group).is_none_or(|it| it.node().applied() >= open.entry_id.index)
         };
-        if !self.open.iter().any(is_gone) {
+        if !self.in_flight.iter().any(is_superseded) {
             return;
         }
-        let (gone, kept): (Vec<Open>, Vec<Open>) =
-            core::mem::take(&mut self.open).into_iter().partition(is_gone);
-        self.open = kept;
-        for open in gone {
-            self.turn_away(open.group, open.client, open.call.op, turn);
+        let (superseded, remaining): (Vec<InFlightRequest>, Vec<InFlightRequest>) =
+            core::mem::take(&mut self.in_flight).into_iter().partition(is_superseded);
+        self.in_flight = remaining;
+        for open in superseded {
+            self.reply_not_leader(open.group, open.client, open.call.op, ctx);
         }
     }
 
     // --- Others ----------------------------------------------------------------------------------
 
     #[cold]
-    fn receive(&mut self, from: NodeId, message: Message, turn: &mut ProcessTurn<'_>) {
+    fn receive(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
-            Message::Ask { after, last } => self.tell(from, after, last, turn),
-            Message::Configurations(list) => self.learn(&list, turn),
-            Message::Order(number, order) => self.ordered(number, order, turn),
-            Message::Piece(piece) => self.piece(from, &piece, turn),
-            Message::Copied { shard, number, mark, awaited, .. } => {
-                self.copied((shard, number), (*mark, awaited), turn);
+            Message::GetConfigurations { after, last } => {
+                self.send_configurations(from, after, last, ctx)
             }
-            Message::Doubled { group, shard, number, version, mark } => {
-                self.has_doubled((shard, number), (version, *mark), turn);
-                self.attend(group, turn);
+            Message::Configurations(list) => self.on_configurations(&list, ctx),
+            Message::Controller(number, order) => self.on_command(number, order, ctx),
+            Message::Chunk(chunk) => self.on_chunk(from, &chunk, ctx),
+            Message::ChunkAck { shard, epoch: number, cursor, awaited, .. } => {
+                self.on_chunk_ack((shard, number), (*cursor, awaited), ctx);
             }
-            Message::Recall { group, shard, number } => {
-                self.recalls(from, group, (shard, number), turn);
+            Message::DualWriteAck { group, shard, epoch: number, version, cursor } => {
+                self.on_dual_write_ack((shard, number), (version, *cursor), ctx);
+                self.reconcile(group, ctx);
             }
-            Message::Forgone { group, shard, number } => {
-                self.keeps(from, group, (shard, number), turn);
+            Message::AbortMigration { group, shard, epoch: number } => {
+                self.on_abort(from, group, (shard, number), ctx);
             }
-            Message::Taken { group, shard, number } => self.taken(group, (shard, number), turn),
-            Message::Fetch { group, shard, number, key } => {
-                self.fetch(from, group, (shard, number), &key, turn);
+            Message::MigrationAborted { group, shard, epoch: number } => {
+                self.on_aborted(from, group, (shard, number), ctx);
             }
-            Message::Elsewhere { group, leader } => self.elsewhere(group, leader, turn),
-            Message::Weigh(number) => self.weigh(from, number, turn),
-            Message::Weighed(report) => self.planner.hear(from, Some(&report), turn.now),
-            Message::Idle => self.planner.hear(from, None, turn.now),
-            Message::Lead(group, to) => self.ask_raft(group, RaftRequest::Transfer(to)),
-            Message::Spare(group) => self.spare(from, group, turn),
-            Message::Retire(group, index) => self.retire(group, index, turn),
-            Message::Stepped(it) => self.checked(&it, turn.id),
-            Message::Groups(_)
+            Message::MigrationComplete { group, shard, epoch: number } => {
+                self.on_migration_complete(group, (shard, number), ctx)
+            }
+            Message::Fetch { group, shard, epoch: number, key } => {
+                self.on_fetch(from, group, (shard, number), &key, ctx);
+            }
+            Message::Redirect { group, leader } => self.on_redirect(group, leader, ctx),
+            Message::GetLoad(number) => self.on_get_load(from, number, ctx),
+            Message::LoadReport(report) => self.planner.record_report(from, Some(&report), ctx.now),
+            Message::Idle => self.planner.record_report(from, None, ctx.now),
+            Message::TransferLeader(group, to) => {
+                self.queue_raft_request(group, RaftRequest::Transfer(to))
+            }
+            Message::CheckMembership(group) => self.on_check_membership(from, group, ctx),
+            Message::RemoveReplica(group, index) => self.on_remove_replica(group, index, ctx),
+            Message::TxnResponse(it) => self.on_txn_status(&it, ctx.id),
+            Message::Raft(_)
             | Message::Label(_)
             | Message::Locked(..)
-            | Message::Call(..)
+            | Message::Request(..)
             | Message::Forward(_)
-            | Message::Answer { .. }
+            | Message::Response { .. }
             | Message::NotLeader { .. }
             | Message::NotServed { .. } => {}
         }
     }
 
-    fn tell(&self, to: NodeId, after: u32, last: bool, turn: &mut ProcessTurn<'_>) {
+    fn send_configurations(
+        &self,
+        to: NodeId,
+        after: u32,
+        last: bool,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let Some(member) = self.host.member(CONTROLLER) else { return };
-        let news = member.state().controller.after(after);
-        let news = match last {
-            true => &news[news.len().saturating_sub(1)..],
-            false => &news[..news.len().min(CONFIGURATIONS)],
+        let newer = member.state().controller.after(after);
+        let newer = match last {
+            true => &newer[newer.len().saturating_sub(1)..],
+            false => &newer[..newer.len().min(CONFIG_BATCH_SIZE)],
         };
-        turn.send(to, Message::Configurations(news.into()));
+        ctx.send(to, Message::Configurations(newer.into()));
     }
 }
 
 /// Trace events and replies were already consumed by `process_effects`.
-fn say(effect: Effect<Host<Shards>>, turn: &mut ProcessTurn<'_>) {
+fn emit_effect(effect: Effect<Host<ShardsApp>>, ctx: &mut ProcessContext<'_>) {
     match effect {
-        Effect::Send { to, message } => turn.send(to, Message::Groups(message)),
-        Effect::Arm { timer, after } => turn.arm(Timer::Groups(timer), after),
-        Effect::Disarm(timer) => turn.disarm(Timer::Groups(timer)),
-        Effect::Fetch { timer, bytes } => turn.fetch(Timer::Groups(timer), bytes),
-        Effect::Save(write) => turn.save(write),
-        Effect::Fence => turn.fence(),
-        Effect::Halt => turn.halt(),
-        Effect::Reply { .. } | Effect::Note(_) => {}
+        Effect::Send { to, message } => ctx.send(to, Message::Raft(message)),
+        Effect::SetTimer { timer, after } => ctx.set_timer(Timer::Raft(timer), after),
+        Effect::CancelTimer(timer) => ctx.cancel_timer(Timer::Raft(timer)),
+        Effect::ReadDisk { timer, bytes } => ctx.read_disk(Timer::Raft(timer), bytes),
+        Effect::Persist(write) => ctx.persist(write),
+        Effect::Fence => ctx.fence(),
+        Effect::Halt => ctx.halt(),
+        Effect::Reply { .. } | Effect::Trace(_) => {}
     }
 }

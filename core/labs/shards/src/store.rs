@@ -12,165 +12,166 @@
 mod cancel;
 mod incoming;
 mod locks;
-mod past;
+mod mvcc;
 mod regions;
 mod scan;
 #[cfg(test)]
 mod tests;
 
-use self::incoming::Copy;
-pub use self::locks::Stepped;
-pub use self::past::Snapshot;
-use super::bugs::{Bug, Bugs};
+use self::incoming::IncomingShard;
+pub use self::locks::TxnStepResult;
+pub use self::mvcc::SnapshotRead;
+use super::bugs::{Bug, BugSet};
+use super::chunk::{CopyCursor, InstalledShard, MigrationChunk, checksum};
 use super::configuration::{Configuration, ShardId};
-use super::copy::{Installation, Mark, Piece, checksum};
-use super::data::{Call, Data, Done};
+use super::data::{ClientRequest, ExecResult, ShardData};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
-use shardlab_base::hash::Fold;
+use shardlab_base::hash::StableHasher;
 use shardlab_base::hash::tagged;
-use shardlab_base::{NodeId, Span};
+use shardlab_base::{Duration, NodeId};
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::client::Verb;
+use shardlab_runtime::client::OpKind;
 use shardlab_storage::Key;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Parcel {
+pub struct OutgoingShard {
     pub shard: ShardId,
-    pub number: u32,
+    pub epoch: u32,
     pub from: GroupId,
     pub to: GroupId,
-    pub data: Rc<Data>,
+    pub data: Rc<ShardData>,
 }
 
-impl Hash for Parcel {
+impl Hash for OutgoingShard {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.shard, self.number, self.from, self.to, self.data.digest()).hash(state);
+        (self.shard, self.epoch, self.from, self.to, self.data.digest()).hash(state);
     }
 }
 
-impl PartialEq for Parcel {
+impl PartialEq for OutgoingShard {
     fn eq(&self, other: &Self) -> bool {
-        Fold::of(self) == Fold::of(other)
+        StableHasher::of(self) == StableHasher::of(other)
     }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Founding {
+pub struct GroupBootstrap {
     pub group: GroupId,
-    pub first: Rc<Configuration>,
-    pub shards: Vec<(ShardId, Rc<Data>)>,
+    pub initial_config: Rc<Configuration>,
+    pub shards: Vec<(ShardId, Rc<ShardData>)>,
     /// Holds preloaded keys in the ledger until the group starts.
-    pub teller: NodeId,
-    pub bugs: Bugs,
-    pub manner: Manner,
+    pub preload_node: NodeId,
+    pub bugs: BugSet,
+    pub features: StoreFeatures,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Manner {
+pub struct StoreFeatures {
     /// `None` disables MVCC.
-    pub versions: Option<Span>,
+    pub version_retention: Option<Duration>,
     /// Hold or forward requests for migrating shards.
     pub forwards: bool,
     /// Also enables leader and replica movement.
-    pub is_apart: bool,
+    pub group_per_shard: bool,
 }
 
-impl Hash for Founding {
+impl Hash for GroupBootstrap {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.group, self.first.number, self.bugs).hash(state);
+        (self.group, self.initial_config.epoch, self.bugs).hash(state);
         for (shard, data) in &self.shards {
             (shard, data.digest()).hash(state);
         }
     }
 }
 
-impl PartialEq for Founding {
+impl PartialEq for GroupBootstrap {
     fn eq(&self, other: &Self) -> bool {
-        Fold::of(self) == Fold::of(other)
+        StableHasher::of(self) == StableHasher::of(other)
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Phase {
+pub enum ShardPhase {
     Serving,
     /// Owned, but the data is still at this source.
     Awaited(GroupId),
     /// Served while remaining keys are fetched from this source.
     Fetching(GroupId),
     /// Served without being owned; only under `Bug::KeepServing`.
-    Left,
+    HandedOff,
 }
 
-tagged!(Phase {
+tagged!(ShardPhase {
     0 Serving,
     1 Awaited(a),
-    2 Left,
+    2 HandedOff,
     3 Fetching(a),
 });
 
-impl Phase {
-    fn is_open(self) -> bool {
+impl ShardPhase {
+    fn is_incomplete(self) -> bool {
         matches!(self, Self::Awaited(_) | Self::Fetching(_))
     }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Shard {
-    pub phase: Phase,
-    pub data: Rc<Data>,
+pub struct LocalShard {
+    pub phase: ShardPhase,
+    pub data: Rc<ShardData>,
 }
 
 #[derive(Clone, Debug)]
-pub enum Taken {
+pub enum InstallResult {
     Copied,
-    Installed(Installation),
+    Installed(InstalledShard),
     /// The copy restarts.
-    Differs,
+    ChecksumMismatch,
 }
 
 /// The effect of adopting a configuration on a group.
 #[derive(Clone, Debug, PartialEq, Hash)]
-pub struct Adoption {
+pub struct ConfigTransition {
     pub configuration: Rc<Configuration>,
     pub stopped: Vec<ShardId>,
     pub started: Vec<ShardId>,
     pub awaited: Vec<(ShardId, GroupId)>,
-    pub given: Vec<(ShardId, GroupId)>,
+    pub outgoing: Vec<(ShardId, GroupId)>,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Store {
+pub struct GroupStore {
     id: GroupId,
-    bugs: Bugs,
-    keeps: bool,
+    bugs: BugSet,
+    keep_versions: bool,
     /// Lets stores that never held a lock skip the lock scan.
     had_lock: bool,
     configuration: Option<Rc<Configuration>>,
-    shards: BTreeMap<ShardId, Shard>,
-    parcels: BTreeMap<(ShardId, u32), Rc<Parcel>>,
+    shards: BTreeMap<ShardId, LocalShard>,
+    outgoing_shards: BTreeMap<(ShardId, u32), Rc<OutgoingShard>>,
     /// Partial copies by shard and epoch.
-    copies: BTreeMap<(ShardId, u32), Copy>,
-    forgone: BTreeMap<(ShardId, u32), ()>,
-    kept: BTreeMap<(ShardId, u32), ()>,
+    incoming: BTreeMap<(ShardId, u32), IncomingShard>,
+    aborted_incoming: BTreeMap<(ShardId, u32), ()>,
+    aborted_outgoing: BTreeMap<(ShardId, u32), ()>,
 }
 
-impl Store {
+impl GroupStore {
     /// Returns false if already initialized.
     #[cold]
-    pub fn found(&mut self, founding: &Founding) -> bool {
+    pub fn init(&mut self, bootstrap: &GroupBootstrap) -> bool {
         if self.configuration.is_some() {
             return false;
         }
-        self.id = founding.group;
-        self.bugs = founding.bugs;
-        self.keeps = founding.manner.versions.is_some();
-        self.configuration = Some(founding.first.clone());
-        for (shard, data) in &founding.shards {
-            self.shards.insert(*shard, Shard { phase: Phase::Serving, data: data.clone() });
+        self.id = bootstrap.group;
+        self.bugs = bootstrap.bugs;
+        self.keep_versions = bootstrap.features.version_retention.is_some();
+        self.configuration = Some(bootstrap.initial_config.clone());
+        for (shard, data) in &bootstrap.shards {
+            self.shards
+                .insert(*shard, LocalShard { phase: ShardPhase::Serving, data: data.clone() });
         }
         true
     }
@@ -182,28 +183,28 @@ impl Store {
 
     /// Zero before initialization.
     #[must_use]
-    pub fn number(&self) -> u32 {
-        self.configuration.as_ref().map_or(0, |it| it.number)
+    pub fn epoch(&self) -> u32 {
+        self.configuration.as_ref().map_or(0, |it| it.epoch)
     }
 
-    pub fn shards(&self) -> impl Iterator<Item = (ShardId, &Shard)> {
+    pub fn shards(&self) -> impl Iterator<Item = (ShardId, &LocalShard)> {
         self.shards.iter().map(|(shard, it)| (*shard, it))
     }
 
     #[must_use]
-    pub fn shard(&self, shard: ShardId) -> Option<&Shard> {
+    pub fn shard(&self, shard: ShardId) -> Option<&LocalShard> {
         self.shards.get(&shard)
     }
 
-    pub fn parcels(&self) -> impl Iterator<Item = &Rc<Parcel>> {
-        self.parcels.values()
+    pub fn outgoing_shards(&self) -> impl Iterator<Item = &Rc<OutgoingShard>> {
+        self.outgoing_shards.values()
     }
 
     #[must_use]
     pub fn serves(&self, shard: ShardId) -> bool {
         self.shards.get(&shard).is_some_and(|it| match it.phase {
-            Phase::Serving | Phase::Left | Phase::Fetching(_) => true,
-            Phase::Awaited(_) => self.bugs.has(Bug::ServeEarly),
+            ShardPhase::Serving | ShardPhase::HandedOff | ShardPhase::Fetching(_) => true,
+            ShardPhase::Awaited(_) => self.bugs.contains(Bug::ServeEarly),
         })
     }
 
@@ -213,77 +214,81 @@ impl Store {
 
     #[must_use]
     pub fn awaits(&self, shard: ShardId) -> bool {
-        self.shards.get(&shard).is_some_and(|it| matches!(it.phase, Phase::Awaited(_)))
+        self.shards.get(&shard).is_some_and(|it| matches!(it.phase, ShardPhase::Awaited(_)))
     }
 
     /// The group to fetch `key` from, if the shard is served but the key has not arrived.
     #[must_use]
-    pub fn lacks(&self, shard: ShardId, key: &Key) -> Option<GroupId> {
-        let held = self.shards.get(&shard)?;
-        let Phase::Fetching(from) = held.phase else { return None };
-        let copy = self.copies.get(&(shard, self.number()));
-        let has = |it: &Copy| it.mark.has_passed(key) || it.fetched.contains_key(key);
-        (held.data.item(key).is_none() && !copy.is_some_and(has)).then_some(from)
+    pub fn fetch_source(&self, shard: ShardId, key: &Key) -> Option<GroupId> {
+        let local = self.shards.get(&shard)?;
+        let ShardPhase::Fetching(from) = local.phase else { return None };
+        let copy = self.incoming.get(&(shard, self.epoch()));
+        let has = |it: &IncomingShard| it.cursor.has_passed(key) || it.fetched.contains_key(key);
+        (local.data.item(key).is_none() && !copy.is_some_and(has)).then_some(from)
     }
 
     /// True if no shard is incomplete, so the next configuration can be adopted.
     #[must_use]
     pub fn is_settled(&self) -> bool {
-        !self.shards.values().any(|it| it.phase.is_open())
+        !self.shards.values().any(|it| it.phase.is_incomplete())
     }
 
     #[must_use]
-    pub fn mark(&self, shard: ShardId, number: u32) -> Mark {
-        self.copies.get(&(shard, number)).map_or_else(Mark::default, |it| it.mark.clone())
+    pub fn copy_cursor(&self, shard: ShardId, epoch: u32) -> CopyCursor {
+        self.incoming.get(&(shard, epoch)).map_or_else(CopyCursor::default, |it| it.cursor.clone())
     }
 
     #[must_use]
-    pub fn goes_on(&self, piece: &Piece) -> bool {
-        match self.copies.get(&(piece.shard, piece.number)) {
-            Some(copy) => copy.goes_on(piece),
-            None => piece.after == Mark::default(),
+    pub fn accepts(&self, chunk: &MigrationChunk) -> bool {
+        match self.incoming.get(&(chunk.shard, chunk.epoch)) {
+            Some(copy) => copy.accepts(chunk),
+            None => chunk.start == CopyCursor::default(),
         }
     }
 
     /// Executes a request. Fails with the shard ID if the key cannot be served here.
-    pub fn call(&mut self, call: &Call) -> Result<(ShardId, Done), ShardId> {
-        let shard = self.meant(call);
-        if let Verb::Scan(count) = call.what.verb {
-            return Ok((shard, Done::Now(self.scan(shard, &call.what.key, count).ok_or(shard)?)));
+    pub fn call(&mut self, call: &ClientRequest) -> Result<(ShardId, ExecResult), ShardId> {
+        let shard = self.shard_for(call);
+        if let OpKind::Scan(count) = call.operation.verb {
+            return Ok((
+                shard,
+                ExecResult::Executed(self.scan(shard, &call.operation.key, count).ok_or(shard)?),
+            ));
         }
-        if !self.serves(shard) || self.lacks(shard, &call.what.key).is_some() {
+        if !self.serves(shard) || self.fetch_source(shard, &call.operation.key).is_some() {
             return Err(shard);
         }
-        let held = self.shards.get_mut(&shard).ok_or(shard)?;
-        Ok((shard, Rc::make_mut(&mut held.data).apply(call)))
+        let local = self.shards.get_mut(&shard).ok_or(shard)?;
+        Ok((shard, Rc::make_mut(&mut local.data).apply(call)))
     }
 
     /// Returns `None` unless `next` is the next epoch and the store is settled.
     #[cold]
-    pub fn adopt(&mut self, next: &Rc<Configuration>) -> Option<Adoption> {
-        let now = self.configuration.clone()?;
-        let follows = match self.bugs.has(Bug::SkipConfiguration) {
-            true => next.number > now.number,
-            false => next.number == now.number + 1,
+    pub fn adopt(&mut self, next: &Rc<Configuration>) -> Option<ConfigTransition> {
+        let current = self.configuration.clone()?;
+        let follows = match self.bugs.contains(Bug::SkipConfiguration) {
+            true => next.epoch > current.epoch,
+            false => next.epoch == current.epoch + 1,
         };
         if !follows || !self.is_settled() {
             return None;
         }
         let before: Vec<ShardId> = self.served().collect();
-        self.reshape(next);
-        let (mut awaited, mut given) = (Vec::new(), Vec::new());
-        for (shard, from, to) in now.moves(next) {
+        self.apply_split_or_merge(next);
+        let (mut awaited, mut outgoing) = (Vec::new(), Vec::new());
+        for (shard, from, to) in current.moves(next) {
             let (Some(from), Some(to)) = (from, to) else { continue };
-            if self.is_cancelled(shard, next.number) {
+            if self.is_cancelled(shard, next.epoch) {
                 continue;
             }
             let phase = self.shards.get(&shard).map(|it| it.phase);
             if from == self.id && phase.is_some() {
-                self.give(shard, next.number, to);
-                given.push((shard, to));
-            } else if to == self.id && phase != Some(Phase::Serving) {
-                let shard_here = Shard { phase: Phase::Awaited(from), data: Rc::default() };
-                self.shards.insert(shard, shard_here);
+                self.hand_off(shard, next.epoch, to);
+                outgoing.push((shard, to));
+            } else if to == self.id && phase != Some(ShardPhase::Serving) {
+                let placeholder =
+                    LocalShard { phase: ShardPhase::Awaited(from), data: Rc::default() };
+                self.shards.insert(shard, placeholder);
                 awaited.push((shard, from));
             }
         }
@@ -291,138 +296,152 @@ impl Store {
         let served = |shard: &ShardId| self.serves(*shard);
         let stopped = before.iter().copied().filter(|shard| !served(shard)).collect();
         let started = self.served().filter(|shard| !before.contains(shard)).collect();
-        Some(Adoption { configuration: next.clone(), stopped, started, awaited, given })
+        Some(ConfigTransition { configuration: next.clone(), stopped, started, awaited, outgoing })
     }
 
-    fn give(&mut self, shard: ShardId, number: u32, to: GroupId) {
-        let Some(held) = self.shards.remove(&shard) else { return };
+    fn hand_off(&mut self, shard: ShardId, epoch: u32, to: GroupId) {
+        let Some(local) = self.shards.remove(&shard) else { return };
         let data = match self.bugs {
-            bugs if bugs.has(Bug::LoseDedup) => Rc::new(held.data.without_clients()),
-            bugs if bugs.has(Bug::LoseVersions) => Rc::new(held.data.without_past()),
-            bugs if bugs.has(Bug::ForgetReads) => Rc::new(held.data.unsealed()),
-            _ => held.data.clone(),
+            bugs if bugs.contains(Bug::LoseDedup) => Rc::new(local.data.without_dedup()),
+            bugs if bugs.contains(Bug::LoseVersions) => Rc::new(local.data.without_history()),
+            bugs if bugs.contains(Bug::ForgetReads) => Rc::new(local.data.without_read_ts()),
+            _ => local.data.clone(),
         };
-        let parcel = Parcel { shard, number, from: self.id, to, data };
-        self.parcels.insert((shard, number), Rc::new(parcel));
-        if self.bugs.has(Bug::KeepServing) {
-            self.shards.insert(shard, Shard { phase: Phase::Left, ..held });
+        let outgoing = OutgoingShard { shard, epoch, from: self.id, to, data };
+        self.outgoing_shards.insert((shard, epoch), Rc::new(outgoing));
+        if self.bugs.contains(Bug::KeepServing) {
+            self.shards.insert(shard, LocalShard { phase: ShardPhase::HandedOff, ..local });
         }
     }
 
     /// Returns `None` for a duplicate or out-of-order chunk.
     #[cold]
-    pub fn install(&mut self, piece: &Rc<Piece>) -> Option<Taken> {
-        let (shard, number) = (piece.shard, piece.number);
-        if self.has_taken(shard, number) || self.has_forgone(shard, number) {
+    pub fn install(&mut self, chunk: &Rc<MigrationChunk>) -> Option<InstallResult> {
+        let (shard, epoch) = (chunk.shard, chunk.epoch);
+        if self.has_received(shard, epoch) || self.has_aborted(shard, epoch) {
             return None;
         }
-        let is_due = number == self.number();
-        let fetches = is_due && !self.awaits(shard);
-        let copy = self.copies.entry((shard, number)).or_default();
-        if let Some(key) = piece.wanted.as_ref().filter(|_| fetches) {
+        let is_current = epoch == self.epoch();
+        let fetches = is_current && !self.awaits(shard);
+        let copy = self.incoming.entry((shard, epoch)).or_default();
+        if let Some(key) = chunk.requested_key.as_ref().filter(|_| fetches) {
             copy.fetched.insert(key.clone(), ());
-            self.fill(piece);
-            return Some(Taken::Copied);
+            self.backfill(chunk);
+            return Some(InstallResult::Copied);
         }
-        if piece.doubled {
+        if chunk.is_dual_write {
             if fetches {
                 return None;
             }
-            copy.double(piece, self.keeps);
-            return Some(Taken::Copied);
+            copy.apply_dual_write(chunk, self.keep_versions);
+            return Some(InstallResult::Copied);
         }
         // A handoff applies only at its own epoch.
-        if !copy.goes_on(piece) || piece.wanted.is_some() || piece.ending.is_some() && !is_due {
+        if !copy.accepts(chunk)
+            || chunk.requested_key.is_some()
+            || chunk.handoff.is_some() && !is_current
+        {
             return None;
         }
-        if let Some(clients) = &piece.clients {
-            copy.mark.client = piece.upto.client;
-            copy.data.admit(clients);
-            return Some(Taken::Copied);
+        if let Some(clients) = &chunk.clients {
+            copy.cursor.next_client = chunk.end.next_client;
+            copy.data.import_clients(clients);
+            return Some(InstallResult::Copied);
         }
-        copy.mark = piece.upto.clone();
+        copy.cursor = chunk.end.clone();
         if fetches {
             // Clients are already writing here, so verify the received items rather than the
             // contents.
-            copy.came = copy.came.wrapping_add(checksum(piece.items.iter()));
-            if piece.sum.is_some_and(|sum| sum != copy.came) {
-                (copy.mark, copy.came) = (Mark { round: 1, ..Mark::default() }, 0);
-                return Some(Taken::Differs);
+            copy.received_checksum =
+                copy.received_checksum.wrapping_add(checksum(chunk.items.iter()));
+            if chunk.checksum.is_some_and(|sum| sum != copy.received_checksum) {
+                (copy.cursor, copy.received_checksum) =
+                    (CopyCursor { round: 1, ..CopyCursor::default() }, 0);
+                return Some(InstallResult::ChecksumMismatch);
             }
-            self.fill(piece);
-            return Some(Taken::Copied);
+            self.backfill(chunk);
+            return Some(InstallResult::Copied);
         }
-        copy.data.merge(&piece.items, &piece.backdated, self.keeps);
-        if let Some(ending) = &piece.ending {
+        copy.data.ingest(&chunk.items, &chunk.backdated, self.keep_versions);
+        if let Some(handoff) = &chunk.handoff {
             // The source may have collected versions that were copied earlier.
-            copy.data.collect(ending.window);
+            copy.data.advance_window(handoff.window);
         }
-        if piece.sum.is_some_and(|sum| sum != checksum(copy.data.all())) {
-            *copy = Copy::default();
-            return Some(Taken::Differs);
+        if chunk.checksum.is_some_and(|sum| sum != checksum(copy.data.all_versions())) {
+            *copy = IncomingShard::default();
+            return Some(InstallResult::ChecksumMismatch);
         }
-        copy.join();
-        let Some(ending) = &piece.ending else { return Some(Taken::Copied) };
-        copy.data.end(ending);
+        copy.advance_cursor();
+        let Some(handoff) = &chunk.handoff else { return Some(InstallResult::Copied) };
+        copy.data.apply_handoff(handoff);
         self.had_lock |= !copy.data.locks().is_empty();
         let data = Rc::new(core::mem::take(&mut copy.data));
         let starts = !self.serves(shard);
-        let phase = match piece.whole {
-            true => Phase::Serving,
-            false => Phase::Fetching(piece.from),
+        let phase = match chunk.is_final {
+            true => ShardPhase::Serving,
+            false => ShardPhase::Fetching(chunk.from),
         };
-        self.shards.insert(shard, Shard { phase, data: data.clone() });
-        if piece.whole {
-            self.copies.remove(&(shard, number));
+        self.shards.insert(shard, LocalShard { phase, data: data.clone() });
+        if chunk.is_final {
+            self.incoming.remove(&(shard, epoch));
         }
-        Some(Taken::Installed(Installation { piece: piece.clone(), data, starts }))
+        Some(InstallResult::Installed(InstalledShard {
+            chunk: chunk.clone(),
+            data,
+            starts_serving: starts,
+        }))
     }
 
-    fn fill(&mut self, piece: &Piece) {
-        let Some(held) = self.shards.get_mut(&piece.shard) else { return };
-        Rc::make_mut(&mut held.data).merge(&piece.items, &piece.backdated, self.keeps);
-        if piece.whole {
-            held.phase = Phase::Serving;
-            self.copies.remove(&(piece.shard, piece.number));
+    fn backfill(&mut self, chunk: &MigrationChunk) {
+        let Some(local) = self.shards.get_mut(&chunk.shard) else { return };
+        Rc::make_mut(&mut local.data).ingest(&chunk.items, &chunk.backdated, self.keep_versions);
+        if chunk.is_final {
+            local.phase = ShardPhase::Serving;
+            self.incoming.remove(&(chunk.shard, chunk.epoch));
         }
     }
 
     /// True if the migration is complete, so the source may delete its copy.
     #[must_use]
-    pub fn has_taken(&self, shard: ShardId, number: u32) -> bool {
-        let is_open = || self.shards.get(&shard).is_some_and(|it| it.phase.is_open());
-        !self.has_forgone(shard, number)
-            && (self.number() > number || self.number() == number && !is_open())
+    pub fn has_received(&self, shard: ShardId, epoch: u32) -> bool {
+        let is_incomplete = || self.shards.get(&shard).is_some_and(|it| it.phase.is_incomplete());
+        !self.has_aborted(shard, epoch)
+            && (self.epoch() > epoch || self.epoch() == epoch && !is_incomplete())
     }
 
     /// Deletes an outgoing shard. Also returns whether it was still being served.
     #[cold]
-    pub fn release(&mut self, shard: ShardId, number: u32) -> Option<(Rc<Parcel>, bool)> {
-        let parcel = self.parcels.remove(&(shard, number))?;
-        let left = self.shards.get(&shard).is_some_and(|it| it.phase == Phase::Left);
-        if left {
+    pub fn release(&mut self, shard: ShardId, epoch: u32) -> Option<(Rc<OutgoingShard>, bool)> {
+        let outgoing = self.outgoing_shards.remove(&(shard, epoch))?;
+        let was_serving =
+            self.shards.get(&shard).is_some_and(|it| it.phase == ShardPhase::HandedOff);
+        if was_serving {
             self.shards.remove(&shard);
         }
-        Some((parcel, left))
+        Some((outgoing, was_serving))
     }
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let shards = self.shards.values().map(|it| it.data.bytes());
-        let parcels = self.parcels.values().map(|it| it.data.bytes());
+        let outgoing_shards = self.outgoing_shards.values().map(|it| it.data.bytes());
         let configuration = self.configuration.as_ref().map_or(0, |it| it.bytes());
-        let copies = self.copies.values().map(|it| it.data.bytes());
-        configuration + shards.chain(parcels).chain(copies).sum::<u64>()
+        let incoming = self.incoming.values().map(|it| it.data.bytes());
+        configuration + shards.chain(outgoing_shards).chain(incoming).sum::<u64>()
     }
 
     #[must_use]
     pub fn digest(&self) -> u64 {
         let shards = self.shards.iter();
-        let shards = shards.map(|(shard, it)| Fold::of(&(*shard, it.phase, it.data.digest())));
-        let parcels = self.parcels.values().map(|parcel| Fold::of(&**parcel));
-        let copies = self.copies.values().map(|it| Fold::of(&(&it.mark, it.data.digest())));
-        let cancelled = self.forgone.keys().chain(self.kept.keys()).map(Fold::of);
-        let all = shards.chain(parcels).chain(copies).chain(cancelled);
-        all.fold(u64::from(self.number()), |sum, one| Fold::of(&(sum, one)))
+        let shards =
+            shards.map(|(shard, it)| StableHasher::of(&(*shard, it.phase, it.data.digest())));
+        let outgoing_shards =
+            self.outgoing_shards.values().map(|outgoing| StableHasher::of(&**outgoing));
+        let incoming =
+            self.incoming.values().map(|it| StableHasher::of(&(&it.cursor, it.data.digest())));
+        let cancelled =
+            self.aborted_incoming.keys().chain(self.aborted_outgoing.keys()).map(StableHasher::of);
+        let all = shards.chain(outgoing_shards).chain(incoming).chain(cancelled);
+        all.fold(u64::from(self.epoch()), |sum, one| StableHasher::of(&(sum, one)))
     }
 }

@@ -1,34 +1,36 @@
 //! Ordered buffer of writes since a copy began. It lives in the source leader's memory; a new
 //! leader starts empty.
 
-use super::copy::Mark;
-use super::data::is_next;
+use super::chunk::CopyCursor;
+use super::data::is_next_version;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_storage::Item;
 
 /// On overflow the buffer resets and the copy continues from the shard itself.
-const STREAM_MAX: u64 = 1 << 20;
+const MAX_STREAM_BYTES: u64 = 1 << 20;
 
 #[derive(Clone, Debug, Default)]
-pub struct Stream {
+pub struct WriteStream {
     /// Consecutive versions without gaps.
     items: VecDeque<Item>,
     bytes: u64,
 }
 
-impl Stream {
+impl WriteStream {
     pub fn push(&mut self, item: &Item) {
-        let follows =
-            self.items.back().is_none_or(|last| is_next(last.version.0 + 1, item.version.0));
-        if !follows || self.bytes + item.bytes() > STREAM_MAX {
+        let follows = self
+            .items
+            .back()
+            .is_none_or(|last| is_next_version(last.version.0 + 1, item.version.0));
+        if !follows || self.bytes + item.bytes() > MAX_STREAM_BYTES {
             *self = Self::default();
         }
         self.bytes += item.bytes();
         self.items.push_back(item.clone());
     }
 
-    pub fn forget_before(&mut self, version: u64) {
+    pub fn truncate_before(&mut self, version: u64) {
         while let Some(item) = self.items.pop_front_if(|item| item.version.0 < version) {
             self.bytes -= item.bytes();
         }
@@ -37,23 +39,26 @@ impl Stream {
     /// About `bytes` of writes after the cursor, and the advanced cursor. `None` if the next write
     /// is not buffered.
     #[must_use]
-    pub fn behind(&self, copy: &Mark, bytes: u64) -> Option<(Vec<Item>, Mark)> {
-        let first = self.items.partition_point(|item| item.version.0 < copy.from);
-        let follows = is_next(copy.from, self.items.get(first)?.version.0);
-        if copy.round == 0 || copy.cursor.is_some() || !follows {
+    pub fn next_batch(&self, cursor: &CopyCursor, bytes: u64) -> Option<(Vec<Item>, CopyCursor)> {
+        let first = self.items.partition_point(|item| item.version.0 < cursor.from_version);
+        let follows = is_next_version(cursor.from_version, self.items.get(first)?.version.0);
+        if cursor.round == 0 || cursor.last_key.is_some() || !follows {
             return None;
         }
-        let mut room = bytes;
+        let mut remaining = bytes;
         let mut next = Vec::new();
         for item in self.items.iter().skip(first) {
-            if !next.is_empty() && item.bytes() > room {
+            if !next.is_empty() && item.bytes() > remaining {
                 break;
             }
-            room = room.saturating_sub(item.bytes());
+            remaining = remaining.saturating_sub(item.bytes());
             next.push(item.clone());
         }
         let upto = next.last()?.version.0;
-        Some((next, Mark { from: upto + 1, upto, cursor: None, ..*copy }))
+        Some((
+            next,
+            CopyCursor { from_version: upto + 1, upto_version: upto, last_key: None, ..*cursor },
+        ))
     }
 }
 
@@ -67,21 +72,26 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_gets_each_write_in_order_or_nothing() {
-        let mut stream = Stream::default();
+    fn yields_only_contiguous_writes() {
+        let mut stream = WriteStream::default();
         for version in 5..9 {
             stream.push(&item(version));
         }
-        let copy = |from| Mark { round: 1, from, upto: from - 1, ..Mark::default() };
-        let (items, upto) = stream.behind(&copy(6), 1).expect("it has them");
-        assert_eq!((items.len(), upto.from), (1, 7));
-        assert_eq!(stream.behind(&copy(6), 1_000).map(|(items, _)| items.len()), Some(3));
-        assert_eq!(stream.behind(&copy(4), 1_000), None);
-        assert_eq!(stream.behind(&copy(9), 1_000), None);
+        let cursor = |from| CopyCursor {
+            round: 1,
+            from_version: from,
+            upto_version: from - 1,
+            ..CopyCursor::default()
+        };
+        let (items, upto) = stream.next_batch(&cursor(6), 1).expect("it has them");
+        assert_eq!((items.len(), upto.from_version), (1, 7));
+        assert_eq!(stream.next_batch(&cursor(6), 1_000).map(|(items, _)| items.len()), Some(3));
+        assert_eq!(stream.next_batch(&cursor(4), 1_000), None);
+        assert_eq!(stream.next_batch(&cursor(9), 1_000), None);
         // A gap discards earlier writes.
         stream.push(&item(12));
-        assert_eq!(stream.behind(&copy(6), 1_000), None);
-        stream.forget_before(13);
+        assert_eq!(stream.next_batch(&cursor(6), 1_000), None);
+        stream.truncate_before(13);
         assert_eq!((stream.items.len(), stream.bytes), (0, 0));
     }
 }

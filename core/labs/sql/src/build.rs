@@ -2,160 +2,164 @@
 
 use super::bugs::Bug;
 use super::client::Clients;
-use super::machine::{Config, Setting};
-use super::order::{self, Deed};
-use super::{Process, Request, Spec, words};
+use super::command::{self, SqlCommand};
+use super::machine::{Config, GatewayConfig};
+use super::{Process, Request, Spec, keywords};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_base::{NodeId, Role, Span};
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::Deeds;
-use shardlab_runtime::lab::Site;
-use shardlab_runtime::lab::setup::{Builder, Head, NoWay, Setup};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::ScenarioActivity;
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
-use shardlab_sim::WorkChange;
+use shardlab_sim::NodeCostChange;
 
 /// The state of a cluster outside its nodes: the gateway's address and its clients.
 #[derive(Clone, Debug)]
-pub struct Door {
+pub struct SqlClusterHandle {
     gateway: NodeId,
     clients: Clients,
 }
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: words::STATEMENTS,
-    options: words::OPTIONS,
-    invariants: words::LAWS,
-    duration_metrics: words::TIMES,
-    events: words::EVENTS,
-    examples: words::EXAMPLES,
-    metrics: words::METRICS,
-    suggested_expectation: words::CLAIM,
-    commands: words::ORDERS,
+    statements: keywords::STATEMENTS,
+    options: keywords::OPTIONS,
+    invariants: keywords::INVARIANTS,
+    duration_metrics: keywords::DURATION_METRICS,
+    events: keywords::EVENTS,
+    examples: keywords::EXAMPLES,
+    metrics: keywords::METRICS,
+    suggested_expectation: keywords::SUGGESTED_EXPECTATION,
+    commands: keywords::COMMANDS,
     plural: "gateways",
     max_clusters: 8,
     holds_keys: false,
     has_clients: false,
     traffic_hint: Some("YCSB and TPC-C run on SQL by: cargo lab workload ycsb-a"),
-    grows: false,
+    supports_join: false,
     named_nodes: &["gateway"],
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
     /// Clients can send statements at any time, so faults always matter.
-    fn is_busy(&self) -> bool {
+    fn has_builtin_workload(&self) -> bool {
         true
     }
 
     /// The lab is queried interactively rather than benchmarked.
-    fn is_measured(&self, _: bool) -> bool {
+    fn shows_metrics_first(&self, _: bool) -> bool {
         false
     }
 
-    fn counts(&self, word: &str) -> bool {
-        words::OF_CLIENTS.contains(&word)
+    fn reports_client_metric(&self, keyword: &str) -> bool {
+        keywords::CLIENT_METRICS.contains(&keyword)
     }
 
-    fn word(&self, _: &Head) -> &'static str {
+    fn keyword(&self, _: &CommonConfig) -> &'static str {
         "sql"
     }
 
-    fn nodes(&self, head: &Head) -> u32 {
-        head.nodes * self.replicas
+    fn nodes(&self, common: &CommonConfig) -> u32 {
+        common.nodes * self.replicas
     }
 
-    fn bears(&self, _: &Head) -> Option<u32> {
+    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
     }
 
-    fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
+    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         false
     }
 }
 
 impl Setup for Spec {
-    type Built = Door;
+    type Built = SqlClusterHandle;
     type Process = Process;
-    type Way = NoWay;
-    type Own = Deed;
+    type Mode = NoMode;
+    type Command = SqlCommand;
 
-    fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let mut spec = Self::default();
-        let timeout = (Span::seconds(1), Span::seconds(1));
+        let timeout = (Duration::seconds(1), Duration::seconds(1));
         // The SQL engine places rows itself, so the strategy is unused.
-        let mut head = Head { nodes: 4, timeout, ..Head::of(Strategy::Directory) };
+        let mut common =
+            CommonConfig { nodes: 4, timeout, ..CommonConfig::new(Strategy::Directory) };
         while reader.peek().is_some() {
-            spec.option(reader, &mut head)?;
+            spec.parse_option(reader, &mut common)?;
             if !reader.accept(",") {
                 break;
             }
         }
         if spec.hedge.is_some() && spec.replicas == 1 {
-            let such = "A question can only go to another replica if there is one: 2 replicas.";
-            return reader.refuse(String::from(such));
+            let message = "A question can only go to another replica if there is one: 2 replicas.";
+            return reader.fail(String::from(message));
         }
-        Ok((spec, head))
+        Ok((spec, common))
     }
 
-    fn read_order(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Deed)> {
-        Ok((Vec::new(), order::read(reader)?))
+    fn parse_command(
+        _: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, SqlCommand)> {
+        Ok((Vec::new(), command::parse_command(reader)?))
     }
 
-    fn doer(deed: &Deed) -> Option<&str> {
-        Some(&deed.person)
+    fn session(command: &SqlCommand) -> Option<&str> {
+        Some(&command.client)
     }
 
-    fn give(deed: &mut Deed, who: &str) {
-        deed.person = who.into();
+    fn set_session(command: &mut SqlCommand, client: &str) {
+        command.client = client.into();
     }
 
-    fn obey(
-        deed: &Deed,
-        built: &mut Door,
-        site: Site<'_, Process>,
+    fn command_request(
+        command: &SqlCommand,
+        handle: &mut SqlClusterHandle,
+        cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        let is_gateway = matches!(site.config(node), Some(Config::Gateway(_)));
-        is_gateway.then(|| Request::Run(deed.clone(), built.clients.send(deed)))
+        let is_gateway = matches!(cluster.config(node), Some(Config::Gateway(_)));
+        is_gateway.then(|| Request::Run(command.clone(), handle.clients.send(command)))
     }
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> Door {
-        let Head { nodes, timeout, .. } = builder.cluster().head;
-        let own: Vec<Bug> = builder.bugs().collect();
-        let gateway = builder.enroll("gateway", Role::Controller);
+    fn build(&self, builder: &mut Builder<'_, Process>) -> SqlClusterHandle {
+        let CommonConfig { nodes, timeout, .. } = builder.cluster().common;
+        let bugs: Vec<Bug> = builder.bugs().collect();
+        let gateway = builder.register_node("gateway", Role::Controller);
         let shards: Vec<NodeId> = (1..=nodes * self.replicas)
-            .map(|at| builder.enroll(&format!("n{at}"), Role::Storage))
+            .map(|index| builder.register_node(&format!("n{index}"), Role::Storage))
             .collect();
-        let watch = builder.watch();
-        let setting = Setting {
-            watch,
+        let budget = builder.watch();
+        let gateway_config = GatewayConfig {
+            budget,
             nodes: shards.as_slice().into(),
             replicas: self.replicas,
             hedge: self.hedge,
             timeout: timeout.0,
-            partial: self.partial,
-            hides: own.contains(&Bug::PartialAnswers),
+            allow_partial: self.allow_partial,
+            hide_partial: bugs.contains(&Bug::PartialAnswers),
         };
-        builder.install(gateway, Config::Gateway(Rc::new(setting)));
-        let early = own.contains(&Bug::EarlyConfirm);
-        let config = Config::Shard { early, stops: self.replicas > 1, watch };
+        builder.install(gateway, Config::Gateway(Rc::new(gateway_config)));
+        let early_ack = bugs.contains(&Bug::EarlyConfirm);
+        let config = Config::Shard { early_ack, cancellable: self.replicas > 1, budget };
         shards.iter().for_each(|shard| builder.install(*shard, config.clone()));
         let world = builder.world();
         for node in core::iter::once(gateway).chain(shards) {
             // A service time set by the scenario takes precedence.
             if world.load(node).is_none() {
-                let entry = Some(self.row);
-                world.preset_work(node, WorkChange { entry, ..WorkChange::default() });
+                let entry = Some(self.time_per_row);
+                world.preset_work(node, NodeCostChange { entry, ..NodeCostChange::default() });
             }
         }
-        Door { gateway, clients: Clients::default() }
+        SqlClusterHandle { gateway, clients: Clients::default() }
     }
 
-    fn desk(built: &Door) -> NodeId {
-        built.gateway
+    fn coordinator(handle: &SqlClusterHandle) -> NodeId {
+        handle.gateway
     }
 }

@@ -4,12 +4,12 @@
 //! not wait for answers, so each request says whether it continues a transaction block. The gateway rejects a statement whose
 //! block it does not know instead of running it in autocommit mode.
 
-use super::order::Deed;
+use super::command::SqlCommand;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::parse;
-use shardlab_sql::parse::statement::{Control, Statement};
+use shardlab_sql::parse::statement::{Statement, TransactionControl};
 
 /// The error for a statement whose transaction block is unknown to the gateway.
 pub const TRANSACTION_LOST: &str =
@@ -29,9 +29,13 @@ impl ClientStatus {
     /// Accounts for one more statement sent.
     pub(super) fn advance(&mut self, statement: &Statement) {
         match statement {
-            Statement::Control(Control::Begin(_)) => self.in_block = true,
-            Statement::Control(Control::Mark(_)) => self.has_savepoint |= self.in_block,
-            Statement::Control(Control::Back(_)) => self.in_block |= self.has_savepoint,
+            Statement::Transaction(TransactionControl::Begin(_)) => self.in_block = true,
+            Statement::Transaction(TransactionControl::Savepoint(_)) => {
+                self.has_savepoint |= self.in_block
+            }
+            Statement::Transaction(TransactionControl::RollbackTo(_)) => {
+                self.in_block |= self.has_savepoint
+            }
             _ if ends_block(statement) => self.in_block = false,
             _ => {}
         }
@@ -42,7 +46,11 @@ impl ClientStatus {
 pub(super) fn ends_block(statement: &Statement) -> bool {
     matches!(
         statement,
-        Statement::Control(Control::Commit | Control::Rollback | Control::Prepare(_))
+        Statement::Transaction(
+            TransactionControl::Commit
+                | TransactionControl::Rollback
+                | TransactionControl::Prepare(_)
+        )
     )
 }
 
@@ -52,10 +60,10 @@ pub(super) struct Clients(BTreeMap<Rc<str>, ClientStatus>);
 
 impl Clients {
     /// Records a request, whether or not it arrives, and returns the client's status before it.
-    pub(super) fn send(&mut self, deed: &Deed) -> ClientStatus {
-        let status = self.0.entry(deed.person.clone()).or_default();
+    pub(super) fn send(&mut self, command: &SqlCommand) -> ClientStatus {
+        let status = self.0.entry(command.client.clone()).or_default();
         let before = *status;
-        for (statement, _) in parse(&deed.text, Dialect::Postgres).unwrap_or_default() {
+        for (statement, _) in parse(&command.text, Dialect::Postgres).unwrap_or_default() {
             status.advance(&statement);
         }
         before

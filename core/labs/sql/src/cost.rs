@@ -1,113 +1,113 @@
 //! The cost of a statement, by shard and by plan stage.
 
-use super::way::Slot;
+use super::statement::RequestSlot;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::Serialize;
-use shardlab_base::Span;
+use shardlab_base::Duration;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Cost {
-    pub all: u32,
+pub struct StatementCost {
+    pub shard_count: u32,
     /// Number of request rounds between the gateway and the shards.
     pub rounds: u32,
     /// Totals for each shard contacted, sorted by shard index.
-    pub shards: Vec<Share>,
+    pub shards: Vec<CostEntry>,
     /// Totals for each plan stage that contacts shards.
-    pub stages: Vec<Share>,
+    pub stages: Vec<CostEntry>,
     /// Per-shard costs, indexed by stage. Here `rows` counts only the rows returned.
-    pub parts: Vec<Vec<Share>>,
+    pub stage_shards: Vec<Vec<CostEntry>>,
 }
 
 /// Omits `stage_shards`, which follows from messages that are already hashed.
-impl Hash for Cost {
+impl Hash for StatementCost {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.all, self.rounds, &self.shards, &self.stages).hash(state);
+        (self.shard_count, self.rounds, &self.shards, &self.stages).hash(state);
     }
 }
 
 /// The cost incurred by one shard or one plan stage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize)]
-pub struct Share {
+pub struct CostEntry {
     /// Shard index or stage number.
-    pub at: u32,
+    pub index: u32,
     /// Requests plus responses.
     pub messages: u32,
     /// Rows transferred in both directions.
     pub rows: u64,
     /// Bytes transferred in both directions.
     pub bytes: u64,
-    pub work: u64,
+    pub rows_scanned: u64,
     /// Time from request to last response, summed over rounds.
-    pub took: Span,
+    pub latency: Duration,
 }
 
-fn of(shares: &mut Vec<Share>, at: u32) -> &mut Share {
-    let place = shares.partition_point(|share| share.at < at);
-    if shares.get(place).is_none_or(|share| share.at != at) {
-        shares.insert(place, Share { at, ..Share::default() });
+fn entry_mut(entries: &mut Vec<CostEntry>, index: u32) -> &mut CostEntry {
+    let position = entries.partition_point(|entry| entry.index < index);
+    if entries.get(position).is_none_or(|entry| entry.index != index) {
+        entries.insert(position, CostEntry { index, ..CostEntry::default() });
     }
-    &mut shares[place]
+    &mut entries[position]
 }
 
-impl Cost {
+impl StatementCost {
     /// Unanswered requests are charged a latency of `waited`.
-    pub(super) fn add(&mut self, slots: &[Slot], waited: Span) {
+    pub(super) fn add_round(&mut self, slots: &[RequestSlot], waited: Duration) {
         self.rounds += 1;
         for slot in slots {
             let Some(stage) = slot.stage.map(|it| it as usize) else { continue };
-            while self.parts.len() <= stage {
-                self.parts.push(Vec::new());
+            while self.stage_shards.len() <= stage {
+                self.stage_shards.push(Vec::new());
             }
-            let (_, bytes, work, took) = slot.moved(waited);
-            let part = of(&mut self.parts[stage], slot.shard);
-            part.rows += slot.rows();
+            let (_, bytes, rows_scanned, latency) = slot.cost(waited);
+            let part = entry_mut(&mut self.stage_shards[stage], slot.shard);
+            part.rows += slot.rows_returned();
             part.bytes += bytes;
-            part.work += work;
-            part.took = part.took + took;
+            part.rows_scanned += rows_scanned;
+            part.latency = part.latency + latency;
         }
-        for shares in [false, true] {
+        for by_stage in [false, true] {
             // A shard serves a round's requests sequentially, so its last response determines the
             // latency.
-            let mut ends: Vec<Share> = Vec::new();
+            let mut round_entries: Vec<CostEntry> = Vec::new();
             for slot in slots {
-                let at = match (shares, slot.stage) {
+                let index = match (by_stage, slot.stage) {
                     (true, None) => continue,
                     (true, Some(stage)) => stage,
                     (false, _) => slot.shard,
                 };
-                let (rows, bytes, work, took) = slot.moved(waited);
-                let end = of(&mut ends, at);
-                end.messages += 1 + u32::from(slot.is_answered());
-                end.rows += rows;
-                end.bytes += bytes;
-                end.work += work;
-                end.took = end.took.max(took);
+                let (rows, bytes, rows_scanned, latency) = slot.cost(waited);
+                let round_entry = entry_mut(&mut round_entries, index);
+                round_entry.messages += 1 + u32::from(slot.is_answered());
+                round_entry.rows += rows;
+                round_entry.bytes += bytes;
+                round_entry.rows_scanned += rows_scanned;
+                round_entry.latency = round_entry.latency.max(latency);
             }
-            let all = if shares { &mut self.stages } else { &mut self.shards };
-            for end in ends {
-                let share = of(all, end.at);
-                share.messages += end.messages;
-                share.rows += end.rows;
-                share.bytes += end.bytes;
-                share.work += end.work;
-                share.took = share.took + end.took;
+            let totals = if by_stage { &mut self.stages } else { &mut self.shards };
+            for round_entry in round_entries {
+                let entry = entry_mut(totals, round_entry.index);
+                entry.messages += round_entry.messages;
+                entry.rows += round_entry.rows;
+                entry.bytes += round_entry.bytes;
+                entry.rows_scanned += round_entry.rows_scanned;
+                entry.latency = entry.latency + round_entry.latency;
             }
         }
     }
 
     /// The sum over all shards.
     #[must_use]
-    pub fn sum(&self, of: fn(&Share) -> u64) -> u64 {
-        self.shards.iter().map(of).sum()
+    pub fn sum(&self, field: fn(&CostEntry) -> u64) -> u64 {
+        self.shards.iter().map(field).sum()
     }
 
     /// The shard that took longest, if several were asked.
     #[must_use]
-    pub fn slowest(&self) -> Option<&Share> {
+    pub fn slowest(&self) -> Option<&CostEntry> {
         if self.shards.len() < 2 {
             return None;
         }
-        self.shards.iter().max_by_key(|share| share.took)
+        self.shards.iter().max_by_key(|entry| entry.latency)
     }
 }

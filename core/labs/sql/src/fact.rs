@@ -1,84 +1,89 @@
 //! View models of a gateway and its shards.
 
 use super::Process;
-use super::machine::{Config, Held};
+use super::machine::{Config, SqlDurableState};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::number::many;
+use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable, Role};
-use shardlab_runtime::lab::View;
+use shardlab_runtime::lab::LabView;
 use shardlab_sql::catalog::Table;
-use shardlab_sql::shard::{Rule, Store};
+use shardlab_sql::shard::{ShardStore, ShardingRule};
 
-fn tables(store: &Store) -> String {
-    let tables = store.parts().map(|(name, part)| format!("{name}: {}", many(part.len(), "row")));
+fn describe_tables(shard_store: &ShardStore) -> String {
+    let tables = shard_store
+        .partitions()
+        .map(|(name, part)| format!("{name}: {}", pluralize(part.len(), "row")));
     let tables: Vec<String> = tables.collect();
     if tables.is_empty() { String::from("no table") } else { tables.join(", ") }
 }
 
 /// A node's state as label-value pairs.
 #[must_use]
-pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     match process {
         Process::Gateway(gateway) => {
-            let (open, waiting) = gateway.busy();
+            let (in_flight, waiting) = gateway.statement_counts();
             Vec::from([
-                (String::from("On their way"), many(open, "statement")),
-                (String::from("In line"), many(waiting, "statement")),
+                (String::from("On their way"), pluralize(in_flight, "statement")),
+                (String::from("In line"), pluralize(waiting, "statement")),
             ])
         }
         Process::Shard(shard) => Vec::from([
-            (String::from("Holds"), tables(shard.store())),
-            (String::from("Reads rows for"), many(shard.reading(), "question")),
+            (String::from("Holds"), describe_tables(shard.store())),
+            (String::from("Reads rows for"), pluralize(shard.pending_reads(), "question")),
         ]),
     }
 }
 
 /// Describes the durable state of a node that is down.
 #[must_use]
-pub fn on_disk(config: &Config, held: &Held) -> Option<String> {
+pub fn describe_disk(config: &Config, durable: &SqlDurableState) -> Option<String> {
     match config {
         Config::Gateway(_) => Some(String::from("what tables there are")),
         Config::Shard { .. } => Some(
-            held.shelf.as_ref().map_or_else(|| String::from("nothing"), |it| tables(&it.store)),
+            durable
+                .shard
+                .as_ref()
+                .map_or_else(|| String::from("nothing"), |it| describe_tables(&it.store)),
         ),
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct SqlFact {
+pub struct SqlClusterView {
     pub name: String,
     /// The gateway's node name, and whether it is up.
     pub gateway: (String, bool),
     /// Storage nodes: the first replica of every shard, then the second, and so on.
-    pub shards: Vec<ShardFact>,
+    pub shards: Vec<SqlShardView>,
     /// Replicas per shard.
     pub replicas: u32,
-    pub tables: Vec<TableFact>,
+    pub tables: Vec<TableView>,
     /// Numbers of in-flight and queued statements.
-    pub busy: (usize, usize),
+    pub statement_counts: (usize, usize),
     /// One line per open transaction, naming the clients that block it.
-    pub open: Vec<String>,
+    pub open_transactions: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ShardFact {
+pub struct SqlShardView {
     pub name: String,
-    pub is_on: bool,
-    pub reading: usize,
+    pub is_up: bool,
+    pub pending_reads: usize,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct TableFact {
+pub struct TableView {
     pub name: String,
     pub columns: String,
     /// Empty for a global index.
-    pub keys: Vec<String>,
+    pub shard_key_candidates: Vec<String>,
     /// The sharding rule, such as `by hash of customer`.
-    pub spread: String,
+    pub sharding: String,
     /// The product whose hash function is emulated, if any.
     pub product: Option<&'static str>,
     /// Row count per node.
@@ -86,101 +91,119 @@ pub struct TableFact {
     /// Size per node.
     pub bytes: Vec<u64>,
     /// Row count excluding copies.
-    pub count: u64,
+    pub total_rows: u64,
 }
 
 /// A shard's store, read from its disk if the node is down.
-pub(super) fn store(view: View<'_, Process>, node: NodeId) -> Option<&Store> {
-    match view.site.machine(node) {
+pub(super) fn shard_store(view: LabView<'_, Process>, node: NodeId) -> Option<&ShardStore> {
+    match view.cluster.machine(node) {
         Some(Process::Shard(shard)) => Some(shard.store()),
         Some(Process::Gateway(_)) => None,
-        None => {
-            view.site.durable(node).and_then(|held| held.shelf.as_ref()).map(|shelf| &shelf.store)
-        }
+        None => view
+            .cluster
+            .durable(node)
+            .and_then(|durable| durable.shard.as_ref())
+            .map(|state| &state.store),
     }
 }
 
 /// Rows and bytes of a table on one node.
-fn held(view: View<'_, Process>, node: NodeId, table: &str) -> (u64, u64) {
-    store(view, node)
-        .and_then(|store| store.part(table))
+fn table_size(view: LabView<'_, Process>, node: NodeId, table: &str) -> (u64, u64) {
+    shard_store(view, node)
+        .and_then(|shard_store| shard_store.partition(table))
         .map_or((0, 0), |part| (part.len() as u64, part.bytes))
 }
 
-fn open((person, whom): &(Rc<str>, Vec<Rc<str>>)) -> String {
-    match whom.as_slice() {
-        [] => format!("{person} is in a transaction"),
-        whom => format!("{person} waits for {}", whom.join(" and ")),
+fn describe_session((client, blockers): &(Rc<str>, Vec<Rc<str>>)) -> String {
+    match blockers.as_slice() {
+        [] => format!("{client} is in a transaction"),
+        blockers => format!("{client} waits for {}", blockers.join(" and ")),
     }
 }
 
 #[must_use]
-pub fn sql(view: View<'_, Process>) -> Option<SqlFact> {
+pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
     let replicas = view.spec.kind.get::<Process>()?.replicas;
-    let nodes: Vec<NodeId> = view.site.nodes().collect();
-    let is = |node: &NodeId, role| view.site.table().get(*node).is_some_and(|it| it.role == role);
-    let gateway = *nodes.iter().find(|node| is(node, Role::Controller))?;
-    let shards: Vec<NodeId> = nodes.into_iter().filter(|node| is(node, Role::Storage)).collect();
-    let machine = match view.site.machine(gateway) {
+    let nodes: Vec<NodeId> = view.cluster.nodes().collect();
+    let has_role = |node: &NodeId, role| {
+        view.cluster.node_table().get(*node).is_some_and(|it| it.role == role)
+    };
+    let gateway = *nodes.iter().find(|node| has_role(node, Role::Controller))?;
+    let shards: Vec<NodeId> =
+        nodes.into_iter().filter(|node| has_role(node, Role::Storage)).collect();
+    let machine = match view.cluster.machine(gateway) {
         Some(Process::Gateway(gateway)) => Some(gateway),
         _ => None,
     };
     let catalog = machine.map(|it| it.engine().catalog());
-    let fact = |table: &Rc<Table>| {
-        let column = table.names(&table.sharding.columns);
-        let spread = match &table.sharding.rule {
-            Rule::Reference => String::from("whole on every shard"),
-            Rule::Product(product, _) => format!("by hash of {column}, using {}", product.word()),
-            Rule::Sub(_) => format!("by {}", table.sharded_by().to_lowercase()),
-            rule => format!("by {} of {column}", rule.word().to_lowercase()),
+    let table_view = |table: &Rc<Table>| {
+        let column = table.format_column_names(&table.sharding.columns);
+        let sharding = match &table.sharding.rule {
+            ShardingRule::Reference => String::from("whole on every shard"),
+            ShardingRule::Vendor(product, _) => {
+                format!("by hash of {column}, using {}", product.keyword())
+            }
+            ShardingRule::Subpartitioned(_) => {
+                format!("by {}", table.describe_sharding().to_lowercase())
+            }
+            rule => format!("by {} of {column}", rule.keyword().to_lowercase()),
         };
-        let each = || shards.iter().map(|shard| held(view, *shard, &table.name));
+        let sizes = || shards.iter().map(|shard| table_size(view, *shard, &table.name));
         let (rows, bytes): (Vec<u64>, _) =
-            (each().map(|it| it.0).collect(), each().map(|it| it.1).collect());
-        let product =
-            if let Rule::Product(it, _) = &table.sharding.rule { Some(it.word()) } else { None };
-        let all = rows.iter().take(rows.len() / replicas.max(1) as usize);
-        let is_whole = table.sharding.rule.word() == "REFERENCE";
-        let count = if is_whole { all.max().copied().unwrap_or(0) } else { all.sum() };
-        let keys: Vec<String> = table.columns.iter().map(|it| it.name.clone()).collect();
-        TableFact {
+            (sizes().map(|it| it.0).collect(), sizes().map(|it| it.1).collect());
+        let product = if let ShardingRule::Vendor(it, _) = &table.sharding.rule {
+            Some(it.keyword())
+        } else {
+            None
+        };
+        let first_replicas = rows.iter().take(rows.len() / replicas.max(1) as usize);
+        let is_reference = table.sharding.rule.keyword() == "REFERENCE";
+        let total_rows = if is_reference {
+            first_replicas.max().copied().unwrap_or(0)
+        } else {
+            first_replicas.sum()
+        };
+        let shard_key_candidates: Vec<String> =
+            table.columns.iter().map(|it| it.name.clone()).collect();
+        TableView {
             name: table.name.clone(),
-            columns: keys.join(", "),
-            keys,
-            spread,
+            columns: shard_key_candidates.join(", "),
+            shard_key_candidates,
+            sharding,
             product,
             rows,
             bytes,
-            count,
+            total_rows,
         }
     };
-    let tables = catalog.into_iter().flat_map(|catalog| catalog.tables.values()).map(fact);
-    let mut tables: Vec<TableFact> = tables.collect();
+    let tables = catalog.into_iter().flat_map(|catalog| catalog.tables.values()).map(table_view);
+    let mut tables: Vec<TableView> = tables.collect();
     for table in catalog.into_iter().flat_map(|catalog| catalog.tables.values()) {
-        for entries in table.indexes.iter().filter_map(|it| it.entries.as_ref()) {
-            tables.push(TableFact {
+        for entries in table.indexes.iter().filter_map(|it| it.backing_table.as_ref()) {
+            tables.push(TableView {
                 columns: format!("a global index of {}", table.name),
-                keys: Vec::new(),
-                ..fact(entries)
+                shard_key_candidates: Vec::new(),
+                ..table_view(entries)
             });
         }
     }
-    let name = |node| view.site.table().name(node);
+    let name = |node| view.cluster.node_table().name(node);
     let shard = |node: &NodeId| {
-        let machine = view.site.machine(*node);
-        let reading = match machine {
-            Some(Process::Shard(shard)) => shard.reading(),
+        let machine = view.cluster.machine(*node);
+        let pending_reads = match machine {
+            Some(Process::Shard(shard)) => shard.pending_reads(),
             Some(Process::Gateway(_)) | None => 0,
         };
-        ShardFact { name: name(*node), is_on: machine.is_some(), reading }
+        SqlShardView { name: name(*node), is_up: machine.is_some(), pending_reads }
     };
-    Some(SqlFact {
+    Some(SqlClusterView {
         name: view.spec.name.clone(),
         gateway: (name(gateway), machine.is_some()),
         shards: shards.iter().map(shard).collect(),
         replicas,
         tables,
-        busy: machine.map_or((0, 0), |it| it.busy()),
-        open: machine.map_or_else(Vec::new, |it| it.sessions().iter().map(open).collect()),
+        statement_counts: machine.map_or((0, 0), |it| it.statement_counts()),
+        open_transactions: machine
+            .map_or_else(Vec::new, |it| it.sessions().iter().map(describe_session).collect()),
     })
 }

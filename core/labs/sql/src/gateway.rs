@@ -1,113 +1,123 @@
 //! The SQL gateway: admits statements, drives their request rounds, and enforces timeouts.
 
 use super::client::{ClientStatus, TRANSACTION_LOST, ends_block};
-use super::machine::{Kept, Process, Setting};
-use super::message::{Came, Message, Note, Outcome, Timer, Told};
-use super::order::Deed;
-use super::spec::Hedge;
-use super::way::{Way, Wish};
+use super::command::SqlCommand;
+use super::machine::{GatewayConfig, Process, SqlWalRecord};
+use super::message::{
+    Message, ResponseEnvelope, SqlEvent, StatementOutcome, StatementResult, Timer,
+};
+use super::spec::HedgePolicy;
+use super::statement::{QueuedStatement, RunningStatement};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::machine::Turn;
-use shardlab_base::{NodeId, Span};
+use shardlab_base::machine::Context;
+use shardlab_base::{Duration, NodeId};
 use shardlab_runtime::metric::Histogram;
-use shardlab_sql::gateway::{Gateway as Engine, Job, Turn as Next};
+use shardlab_sql::gateway::{Gateway as Engine, JobStep as Next, StatementJob};
 use shardlab_sql::parse::parse;
-use shardlab_sql::parse::statement::{Control, Statement};
-use shardlab_sql::shard::Answer;
-use shardlab_sql::{Dialect, Problem, Settings};
+use shardlab_sql::parse::statement::{Statement, TransactionControl};
+use shardlab_sql::shard::ShardResponse;
+use shardlab_sql::{Dialect, Settings, SqlError};
 
-const SIDE_BY_SIDE: usize = 64;
-const LINE_MAX: usize = 10_000;
+const MAX_CONCURRENT_STATEMENTS: usize = 64;
+const MAX_QUEUE_LEN: usize = 10_000;
 /// Samples required before hedging on a latency percentile.
-const KNOWN: u64 = 50;
+const MIN_LATENCY_SAMPLES: u64 = 50;
 /// Transaction IDs reserved per microsecond of the monotonic clock, which keeps running across restarts.
 const TRANSACTION_IDS_PER_MICROSECOND: u64 = 1 << 14;
 
 /// The gateway's durable state.
 #[derive(Clone, Debug)]
-pub struct Books {
+pub struct GatewaySnapshot {
     engine: Engine,
     /// Sequence number of the last write sent to the shards.
-    changes: u64,
+    last_write_seq: u64,
     /// Irrevocable statements, resumed after a restart.
-    ways: Vec<Way>,
+    in_flight: Vec<RunningStatement>,
     /// Client names by session ID. Empty until the first transaction.
-    people: Vec<Rc<str>>,
+    clients: Vec<Rc<str>>,
 }
 
-impl Books {
+impl GatewaySnapshot {
     /// Approximate size on disk.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let slots = self.ways.iter().flat_map(|way| &way.slots);
-        let tables = self.engine.catalog().names().count() as u64;
-        64 + 256 * tables + slots.map(|slot| slot.wanted.bytes()).sum::<u64>()
+        let slots = self.in_flight.iter().flat_map(|running| &running.slots);
+        let tables = self.engine.catalog().relation_names().count() as u64;
+        64 + 256 * tables + slots.map(|slot| slot.payload.bytes()).sum::<u64>()
     }
 }
 
 #[derive(Clone, Debug)]
 pub struct Gateway {
-    setting: Rc<Setting>,
+    config: Rc<GatewayConfig>,
     engine: Engine,
-    changes: u64,
+    last_write_seq: u64,
     /// Starts at a random value on each boot, so responses from before a restart match no
     /// statement.
-    next: u64,
-    line: VecDeque<Wish>,
-    ways: Vec<Way>,
-    waits: Histogram,
+    next_statement_id: u64,
+    queue: VecDeque<QueuedStatement>,
+    in_flight: Vec<RunningStatement>,
+    read_latencies: Histogram,
     /// Client names by session ID.
-    people: Vec<Rc<str>>,
+    clients: Vec<Rc<str>>,
     /// A transaction has begun, in this process or before a restart.
-    has_begun: bool,
+    has_seen_transaction: bool,
     /// Sequence number of the last ordered trace event. Restarts at 0 on boot.
-    told: u64,
+    event_seq: u64,
 }
 
 /// Whether a queued statement may start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Gate {
-    Open,
+enum Admission {
+    Admit,
     /// The statement waits, but other sessions may overtake it.
-    Own,
+    BlockSession,
     /// The statement and everything behind it wait.
-    Shut,
+    BlockQueue,
 }
 
-type Out<'t, 'a> = &'t mut Turn<'a, Process>;
+type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl Gateway {
-    pub(super) fn boot(setting: &Rc<Setting>, books: Option<&Books>, turn: Out<'_, '_>) -> Self {
-        let (shards, watch) = (setting.shards(), setting.watch);
-        let settings = Settings { shards, explains: true, watch, ..Settings::default() };
+    pub(super) fn boot(
+        config: &Rc<GatewayConfig>,
+        snapshot: Option<&GatewaySnapshot>,
+        ctx: Ctx<'_, '_>,
+    ) -> Self {
+        let (shards, budget) = (config.shard_count(), config.budget);
+        let settings = Settings { shards, keep_plans: true, budget, ..Settings::default() };
         let mut gateway = Self {
-            setting: setting.clone(),
-            engine: books.map_or_else(|| Engine::new(settings), |books| books.engine.clone()),
-            changes: books.map_or(0, |books| books.changes),
-            next: turn.rng.bits(),
-            line: VecDeque::new(),
-            ways: Vec::new(),
-            waits: Histogram::default(),
-            people: books.map_or_else(Vec::new, |books| books.people.clone()),
-            has_begun: books.is_some_and(|books| !books.people.is_empty()),
-            told: 0,
+            config: config.clone(),
+            engine: snapshot
+                .map_or_else(|| Engine::new(settings), |snapshot| snapshot.engine.clone()),
+            last_write_seq: snapshot.map_or(0, |snapshot| snapshot.last_write_seq),
+            next_statement_id: ctx.rng.next_u64(),
+            queue: VecDeque::new(),
+            in_flight: Vec::new(),
+            read_latencies: Histogram::default(),
+            clients: snapshot.map_or_else(Vec::new, |snapshot| snapshot.clients.clone()),
+            has_seen_transaction: snapshot.is_some_and(|snapshot| !snapshot.clients.is_empty()),
+            event_seq: 0,
         };
         gateway.engine.reset_options();
-        let ways = books.map_or(&[][..], |books| &books.ways);
+        let in_flight = snapshot.map_or(&[][..], |snapshot| &snapshot.in_flight);
         // Shards may hold writes under transaction IDs that never reached this disk. Reusing one would commit those writes.
-        gateway.engine.transactions.crash(turn.now.0 * TRANSACTION_IDS_PER_MICROSECOND);
-        if gateway.has_begun {
-            let committed = ways.iter().filter(|way| way.wish.within.is_some());
-            turn.note(Note::Back(committed.map(|way| way.wish.person.clone()).collect()));
+        gateway.engine.transactions.crash(ctx.now.0 * TRANSACTION_IDS_PER_MICROSECOND);
+        if gateway.has_seen_transaction {
+            let committed =
+                in_flight.iter().filter(|running| running.queued.implicit_txn.is_some());
+            ctx.trace(SqlEvent::Recovered(
+                committed.map(|running| running.queued.client.clone()).collect(),
+            ));
         }
-        for way in ways {
-            let mut way = way.clone();
-            way.resume(turn.now);
-            gateway.send(&way, turn);
-            gateway.ways.push(way);
+        for running in in_flight {
+            let mut running = running.clone();
+            running.resume(ctx.now);
+            gateway.send_pending(&running, ctx);
+            gateway.in_flight.push(running);
         }
         gateway
     }
@@ -119,73 +129,90 @@ impl Gateway {
 
     /// Numbers of in-flight and queued statements.
     #[must_use]
-    pub fn busy(&self) -> (usize, usize) {
-        (self.ways.len(), self.line.len())
+    pub fn statement_counts(&self) -> (usize, usize) {
+        (self.in_flight.len(), self.queue.len())
     }
 
-    fn session(&mut self, person: &Rc<str>) -> u32 {
-        let at = self.people.iter().position(|known| known == person).unwrap_or_else(|| {
-            self.people.push(person.clone());
-            self.people.len() - 1
+    fn session_id(&mut self, client: &Rc<str>) -> u32 {
+        let index = self.clients.iter().position(|known| known == client).unwrap_or_else(|| {
+            self.clients.push(client.clone());
+            self.clients.len() - 1
         });
-        at as u32
+        index as u32
     }
 
     /// The client's session ID if that session is idle, otherwise an unused ID.
-    pub(super) fn free_session(&self, person: &str) -> u32 {
-        let wishes = || self.line.iter().chain(self.ways.iter().map(|way| &way.wish));
-        let own = self.people.iter().position(|known| **known == *person).map(|at| at as u32);
-        own.filter(|own| wishes().all(|it| it.session != *own)).unwrap_or(self.people.len() as u32)
+    pub(super) fn idle_session_id(&self, client: &str) -> u32 {
+        let statements =
+            || self.queue.iter().chain(self.in_flight.iter().map(|running| &running.queued));
+        let session =
+            self.clients.iter().position(|known| **known == *client).map(|index| index as u32);
+        session
+            .filter(|session| statements().all(|it| it.session != *session))
+            .unwrap_or(self.clients.len() as u32)
     }
 
     /// Clients that are in a transaction or waiting for one, each with its blockers.
     #[must_use]
     pub fn sessions(&self) -> Vec<(Rc<str>, Vec<Rc<str>>)> {
         let mut all = Vec::new();
-        for (session, person) in (0..).zip(&self.people) {
-            let waiting = self.ways.iter().find(|way| way.waits && way.wish.session == session);
+        for (session, client) in (0..).zip(&self.clients) {
+            let waiting = self
+                .in_flight
+                .iter()
+                .find(|running| running.is_blocked && running.queued.session == session);
             if waiting.is_some() || self.engine.transactions.is_open(session) {
-                all.push((person.clone(), waiting.map_or_else(Vec::new, |way| self.blocking(way))));
+                all.push((
+                    client.clone(),
+                    waiting.map_or_else(Vec::new, |running| self.blockers(running)),
+                ));
             }
         }
         all
     }
 
-    fn blocking(&self, way: &Way) -> Vec<Rc<str>> {
-        let whom = self.engine.transactions.blocking(way.job.transaction());
-        whom.into_iter().filter_map(|it| self.people.get(it as usize).cloned()).collect()
+    fn blockers(&self, running: &RunningStatement) -> Vec<Rc<str>> {
+        let blockers = self.engine.transactions.blocking_sessions(running.job.transaction());
+        blockers.into_iter().filter_map(|it| self.clients.get(it as usize).cloned()).collect()
     }
 
     /// Queues a client's statements as one sequential batch.
-    pub(super) fn run(&mut self, deed: &Deed, mut status: ClientStatus, turn: Out<'_, '_>) {
-        let session = self.session(&deed.person);
-        let batch = self.next;
-        let statements = parse(&deed.text, Dialect::Postgres).unwrap_or_default();
+    pub(super) fn on_request(
+        &mut self,
+        command: &SqlCommand,
+        mut status: ClientStatus,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let session = self.session_id(&command.client);
+        let batch = self.next_statement_id;
+        let statements = parse(&command.text, Dialect::Postgres).unwrap_or_default();
         for (statement, span) in statements {
-            let (in_block, is_cancelled) = (status.in_block, self.line.len() >= LINE_MAX);
+            let (in_block, is_cancelled) = (status.in_block, self.queue.len() >= MAX_QUEUE_LEN);
             if is_cancelled && !in_block {
                 break;
             }
             status.advance(&statement);
-            let text = deed.text.get(span.from as usize..span.to as usize).unwrap_or_default();
+            let text = command.text.get(span.start as usize..span.end as usize).unwrap_or_default();
             // Reparse so that error spans are relative to the statement.
-            let own = parse(text, Dialect::Postgres).ok().and_then(|mut own| own.pop());
-            let statement = Rc::new(own.map_or(statement, |(own, _)| own));
-            let (number, person, since) = (self.next, deed.person.clone(), turn.now);
-            self.next = self.next.wrapping_add(1);
+            let reparsed =
+                parse(text, Dialect::Postgres).ok().and_then(|mut reparsed| reparsed.pop());
+            let statement = Rc::new(reparsed.map_or(statement, |(reparsed, _)| reparsed));
+            let (id, client, started_at) =
+                (self.next_statement_id, command.client.clone(), ctx.now);
+            self.next_statement_id = self.next_statement_id.wrapping_add(1);
             // Later statements start their timeout when their predecessor finishes.
-            if number == batch && !is_cancelled {
-                turn.arm(Timer::Timeout(number), self.setting.timeout);
+            if id == batch && !is_cancelled {
+                ctx.set_timer(Timer::Timeout(id), self.config.timeout);
             }
-            self.line.push_back(Wish {
-                number,
+            self.queue.push_back(QueuedStatement {
+                id,
                 batch,
-                person,
+                client,
                 text: text.into(),
                 statement,
-                since,
+                started_at,
                 session,
-                within: None,
+                implicit_txn: None,
                 in_block,
                 is_cancelled,
             });
@@ -193,88 +220,102 @@ impl Gateway {
                 break;
             }
         }
-        self.flow(turn);
+        self.schedule(ctx);
     }
 
     /// Runs everything runnable. Lock waiters take priority over new statements.
-    fn flow(&mut self, turn: Out<'_, '_>) {
-        while self.wake(turn) || self.begin(turn) {}
+    fn schedule(&mut self, ctx: Ctx<'_, '_>) {
+        while self.wake_waiter(ctx) || self.admit_next(ctx) {}
     }
 
     /// Admission control. With no open transaction, queries run concurrently and a write runs
     /// alone. Otherwise each session runs sequentially and at most one unblocked locking statement
     /// is in flight, so rows are locked in statement start order.
-    fn gate(&self, wish: &Wish) -> Gate {
+    fn admission(&self, queued: &QueuedStatement) -> Admission {
         let transactions = &self.engine.transactions;
-        let gate = |is_free: bool, other: Gate| if is_free { Gate::Open } else { other };
-        if wish.is_cancelled {
-            return gate(self.ways.iter().all(|way| way.wish.session != wish.session), Gate::Own);
+        let admit_if =
+            |can_run: bool, other: Admission| if can_run { Admission::Admit } else { other };
+        if queued.is_cancelled {
+            return admit_if(
+                self.in_flight.iter().all(|running| running.queued.session != queued.session),
+                Admission::BlockSession,
+            );
         }
-        let is_plain = !wish.is_control() && !self.engine.is_linked(&wish.statement);
+        let is_plain =
+            !queued.is_control() && !self.engine.involves_foreign_keys(&queued.statement);
         if transactions.is_idle() && is_plain {
-            if wish.is_change() {
-                return gate(self.ways.is_empty(), Gate::Shut);
+            if queued.is_write() {
+                return admit_if(self.in_flight.is_empty(), Admission::BlockQueue);
             }
-            let alone = |way: &Way| way.wish.is_change();
+            let is_exclusive = |running: &RunningStatement| running.queued.is_write();
             // The statements of a batch run sequentially.
-            let own = |way: &Way| way.wish.batch == wish.batch;
-            let is_free =
-                self.ways.len() < SIDE_BY_SIDE && !self.ways.iter().any(|it| alone(it) || own(it));
-            return gate(is_free, Gate::Shut);
+            let same_batch = |running: &RunningStatement| running.queued.batch == queued.batch;
+            let can_run = self.in_flight.len() < MAX_CONCURRENT_STATEMENTS
+                && !self.in_flight.iter().any(|it| is_exclusive(it) || same_batch(it));
+            return admit_if(can_run, Admission::BlockQueue);
         }
-        let plain = |way: &Way| way.wish.within.is_none();
+        let plain = |running: &RunningStatement| running.queued.implicit_txn.is_none();
         // Lock waiters take no slot, or they could keep the lock holder from ever finishing.
-        let running = self.ways.iter().filter(|way| !way.waits).count();
-        if running >= SIDE_BY_SIDE || self.ways.iter().any(plain) {
-            return Gate::Shut;
+        let active = self.in_flight.iter().filter(|running| !running.is_blocked).count();
+        if active >= MAX_CONCURRENT_STATEMENTS || self.in_flight.iter().any(plain) {
+            return Admission::BlockQueue;
         }
         // Lock ownership is in flux during a commit. That affects NOWAIT and SKIP LOCKED, and any
         // locking statement that could overtake a waiter.
-        let is_awaited =
-            self.ways.iter().any(|way| way.waits) && !self.ways.iter().any(|way| way.is_told);
-        let minds = |wish: &Wish| wish.is_hasty() || is_awaited && wish.locks();
-        let is_other = |way: &Way| {
-            way.wish.session != wish.session
-                && !(wish.locks() && way.wish.locks() && !way.waits)
-                && !(minds(wish) && way.wish.is_control())
-                && !(wish.is_control() && minds(&way.wish) && !way.waits)
-                && !self.is_strict_beside(wish, way)
+        let has_waiters = self.in_flight.iter().any(|running| running.is_blocked)
+            && !self.in_flight.iter().any(|running| running.reported_pending);
+        let needs_stable_locks = |queued: &QueuedStatement| {
+            queued.skips_lock_wait() || has_waiters && queued.takes_locks()
         };
-        let sets = matches!(*wish.statement, Statement::Set(..));
-        let defines = wish.is_change() && !sets && !wish.locks() && !wish.is_control();
-        let is_free = !defines || transactions.is_open(wish.session);
-        gate(is_free && self.ways.iter().all(is_other), Gate::Own)
+        let is_compatible = |running: &RunningStatement| {
+            running.queued.session != queued.session
+                && !(queued.takes_locks() && running.queued.takes_locks() && !running.is_blocked)
+                && !(needs_stable_locks(queued) && running.queued.is_control())
+                && !(queued.is_control()
+                    && needs_stable_locks(&running.queued)
+                    && !running.is_blocked)
+                && !self.races_serializable_commit(queued, running)
+        };
+        let is_set = matches!(*queued.statement, Statement::Set(..));
+        let is_ddl = queued.is_write() && !is_set && !queued.takes_locks() && !queued.is_control();
+        let can_run = !is_ddl || transactions.is_open(queued.session);
+        admit_if(can_run && self.in_flight.iter().all(is_compatible), Admission::BlockSession)
     }
 
     /// Whether both statements belong to serializable or prepared transactions and one may be
     /// committing. The other must not read or write until that commit finishes.
-    fn is_strict_beside(&self, wish: &Wish, way: &Way) -> bool {
-        let strict =
-            |wish: &Wish| wish.is_two_phase() || self.engine.transactions.is_strict(wish.session);
-        (wish.is_control() || way.wish.is_control())
-            && wish.number != way.wish.number
-            && !way.waits
-            && strict(wish)
-            && strict(&way.wish)
+    fn races_serializable_commit(
+        &self,
+        queued: &QueuedStatement,
+        running: &RunningStatement,
+    ) -> bool {
+        let is_serializable = |queued: &QueuedStatement| {
+            queued.is_two_phase() || self.engine.transactions.is_serializable(queued.session)
+        };
+        (queued.is_control() || running.queued.is_control())
+            && queued.id != running.queued.id
+            && !running.is_blocked
+            && is_serializable(queued)
+            && is_serializable(&running.queued)
     }
 
     /// Dequeues the first admissible statement. Returns false if there is none.
-    fn begin(&mut self, turn: Out<'_, '_>) -> bool {
-        let mut behind = Vec::new();
-        for at in 0..self.line.len() {
-            let wish = &self.line[at];
-            let is_behind = behind.contains(&wish.session);
-            match if is_behind { Gate::Own } else { self.gate(wish) } {
-                Gate::Shut => return false,
-                Gate::Own => behind.push(wish.session),
-                Gate::Open => {
-                    let Some(wish) = self.line.remove(at) else { return false };
-                    if wish.is_cancelled {
-                        self.abort(&wish, turn);
-                    } else if self.has_lost_transaction(&wish) {
-                        self.reject(&wish, turn);
+    fn admit_next(&mut self, ctx: Ctx<'_, '_>) -> bool {
+        let mut blocked_sessions = Vec::new();
+        for index in 0..self.queue.len() {
+            let queued = &self.queue[index];
+            let is_blocked = blocked_sessions.contains(&queued.session);
+            match if is_blocked { Admission::BlockSession } else { self.admission(queued) } {
+                Admission::BlockQueue => return false,
+                Admission::BlockSession => blocked_sessions.push(queued.session),
+                Admission::Admit => {
+                    let Some(queued) = self.queue.remove(index) else { return false };
+                    if queued.is_cancelled {
+                        self.abort(&queued, ctx);
+                    } else if self.has_lost_transaction(&queued) {
+                        self.reject(&queued, ctx);
                     } else {
-                        self.start(wish, turn);
+                        self.start(queued, ctx);
                     }
                     return true;
                 }
@@ -284,301 +325,361 @@ impl Gateway {
     }
 
     /// Fails the transaction of a cancelled statement.
-    fn abort(&mut self, wish: &Wish, turn: Out<'_, '_>) {
+    fn abort(&mut self, queued: &QueuedStatement, ctx: Ctx<'_, '_>) {
         let transactions = &mut self.engine.transactions;
-        if !transactions.is_open(wish.session) {
+        if !transactions.is_open(queued.session) {
             return;
         }
-        let ends_block = ends_block(&wish.statement);
+        let ends_block = ends_block(&queued.statement);
         if ends_block {
-            transactions.end(wish.session);
+            transactions.abort_session(queued.session);
         } else {
-            transactions.spoil(wish.session);
+            transactions.fail_session(queued.session);
         }
-        self.told += 1;
-        turn.note(Note::Aborted { person: wish.person.clone(), ends_block, order: self.told });
+        self.event_seq += 1;
+        ctx.trace(SqlEvent::Aborted {
+            client: queued.client.clone(),
+            ends_block,
+            seq: self.event_seq,
+        });
     }
 
     /// Whether a statement needs a transaction that died in a crash, or whose BEGIN never ran.
-    fn has_lost_transaction(&self, wish: &Wish) -> bool {
-        wish.in_block
-            && !self.engine.transactions.is_open(wish.session)
-            && !matches!(*wish.statement, Statement::Control(Control::Rollback))
+    fn has_lost_transaction(&self, queued: &QueuedStatement) -> bool {
+        queued.in_block
+            && !self.engine.transactions.is_open(queued.session)
+            && !matches!(*queued.statement, Statement::Transaction(TransactionControl::Rollback))
     }
 
     /// Rejects a statement of a lost transaction, and skips the rest of its request.
-    fn reject(&mut self, wish: &Wish, turn: Out<'_, '_>) {
-        let problem = Problem::new(TRANSACTION_LOST)
+    fn reject(&mut self, queued: &QueuedStatement, ctx: Ctx<'_, '_>) {
+        let error = SqlError::new(TRANSACTION_LOST)
             .hint("the gateway restarted or BEGIN never ran; roll back and retry");
-        turn.disarm(Timer::Timeout(wish.number));
-        self.line.retain(|other| other.batch != wish.batch);
-        self.told += 1;
-        self.tell(wish, Came::Refused(problem), None, turn);
+        ctx.cancel_timer(Timer::Timeout(queued.id));
+        self.queue.retain(|other| other.batch != queued.batch);
+        self.event_seq += 1;
+        self.report(queued, StatementResult::Error(error), None, ctx);
     }
 
-    fn start(&mut self, mut wish: Wish, turn: Out<'_, '_>) {
+    fn start(&mut self, mut queued: QueuedStatement, ctx: Ctx<'_, '_>) {
         let transactions = &self.engine.transactions;
-        let is_linked = self.engine.is_linked(&wish.statement);
-        if !transactions.is_idle() || wish.is_control() || is_linked {
-            wish.within = Some(!transactions.is_open(wish.session) && !wish.is_control());
-            if !self.has_begun {
+        let has_foreign_keys = self.engine.involves_foreign_keys(&queued.statement);
+        if !transactions.is_idle() || queued.is_control() || has_foreign_keys {
+            queued.implicit_txn =
+                Some(!transactions.is_open(queued.session) && !queued.is_control());
+            if !self.has_seen_transaction {
                 // Recovery must know that transactions may have been open.
-                self.has_begun = true;
-                self.keep(None, turn);
+                self.has_seen_transaction = true;
+                self.save_snapshot(None, ctx);
             }
         }
-        let (person, text) = (wish.person.clone(), wish.text.clone());
-        turn.note(match wish.within {
-            Some(alone) => {
-                self.told += 1;
-                Note::Within(person, text, alone, self.told)
+        let (client, text) = (queued.client.clone(), queued.text.clone());
+        ctx.trace(match queued.implicit_txn {
+            Some(is_implicit) => {
+                self.event_seq += 1;
+                SqlEvent::StartedInTxn(client, text, is_implicit, self.event_seq)
             }
-            None => Note::Began(person, text),
+            None => SqlEvent::Started(client, text),
         });
-        let is_kept = wish.is_change() && wish.within.is_none();
-        let before = is_kept.then(|| Box::new(self.engine.clone()));
-        match Job::of(&mut self.engine, wish.session, &wish.statement) {
+        let needs_backup = queued.is_write() && queued.implicit_txn.is_none();
+        let engine_backup = needs_backup.then(|| Box::new(self.engine.clone()));
+        match StatementJob::for_session(&mut self.engine, queued.session, &queued.statement) {
             Ok(job) => {
-                let setting = (self.setting.shards(), self.setting.replicas);
-                let mut way = Way::new(wish, job, before, setting);
-                way.begun = self.told;
-                self.go_on(way, Vec::new(), turn);
+                let topology = (self.config.shard_count(), self.config.replicas);
+                let mut running = RunningStatement::new(queued, job, engine_backup, topology);
+                running.start_seq = self.event_seq;
+                self.advance(running, Vec::new(), ctx);
             }
-            Err(problem) => self.end(&wish, Came::Refused(problem), None, turn),
+            Err(error) => self.finish(&queued, StatementResult::Error(error), None, ctx),
         }
     }
 
     /// Resumes the oldest lock waiter that can proceed. Returns false if there is none.
-    fn wake(&mut self, turn: Out<'_, '_>) -> bool {
+    fn wake_waiter(&mut self, ctx: Ctx<'_, '_>) -> bool {
         // A finishing transaction releases its locks before it is reported. Wait for the report,
         // unless it has timed out.
-        let ends = |way: &Way| way.wish.is_control() && !way.is_told;
-        if self.ways.iter().any(|way| (way.wish.locks() || ends(way)) && !way.waits) {
+        let is_finishing =
+            |running: &RunningStatement| running.queued.is_control() && !running.reported_pending;
+        if self.in_flight.iter().any(|running| {
+            (running.queued.takes_locks() || is_finishing(running)) && !running.is_blocked
+        }) {
             return false;
         }
         loop {
             // Locks can only have been released if `event_seq` advanced since the last attempt.
-            let is_next = |way: &Way| {
-                let is_new = way.waits && way.tried != self.told;
-                is_new && !self.ways.iter().any(|it| self.is_strict_beside(&way.wish, it))
+            let is_next = |running: &RunningStatement| {
+                let can_retry = running.is_blocked && running.last_attempt_seq != self.event_seq;
+                can_retry
+                    && !self
+                        .in_flight
+                        .iter()
+                        .any(|it| self.races_serializable_commit(&running.queued, it))
             };
-            let next = self.ways.iter().enumerate().filter(|(_, way)| is_next(way));
-            let Some((at, _)) = next.min_by_key(|(_, way)| way.begun) else { return false };
-            let way = self.ways.remove(at);
-            let number = way.wish.number;
-            self.go_on(way, Vec::new(), turn);
-            if !self.ways.last().is_some_and(|way| way.wish.number == number && way.waits) {
+            let next = self.in_flight.iter().enumerate().filter(|(_, running)| is_next(running));
+            let Some((index, _)) = next.min_by_key(|(_, running)| running.start_seq) else {
+                return false;
+            };
+            let running = self.in_flight.remove(index);
+            let id = running.queued.id;
+            self.advance(running, Vec::new(), ctx);
+            if !self
+                .in_flight
+                .last()
+                .is_some_and(|running| running.queued.id == id && running.is_blocked)
+            {
                 return true;
             }
         }
     }
 
     /// Feeds a round's responses to the job, which then starts a round, blocks or finishes.
-    fn go_on(&mut self, mut way: Way, mut answers: Vec<Answer>, turn: Out<'_, '_>) {
-        let came = loop {
-            match way.job.turn(&mut self.engine, answers) {
-                Ok(Next::Ask(requests)) if requests.is_empty() => answers = Vec::new(),
-                Ok(Next::Ask(requests)) => {
-                    if core::mem::take(&mut way.waits) {
-                        turn.arm(Timer::Timeout(way.wish.number), self.setting.timeout);
+    fn advance(
+        &mut self,
+        mut running: RunningStatement,
+        mut responses: Vec<ShardResponse>,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let result = loop {
+            match running.job.step(&mut self.engine, responses) {
+                Ok(Next::Send(requests)) if requests.is_empty() => responses = Vec::new(),
+                Ok(Next::Send(requests)) => {
+                    if core::mem::take(&mut running.is_blocked) {
+                        ctx.set_timer(Timer::Timeout(running.queued.id), self.config.timeout);
                     }
-                    way.change = None;
-                    way.ask(requests, turn.now);
-                    if way.is_answered() {
-                        answers = way.answers(turn.now);
+                    running.write_seq = None;
+                    running.start_round(requests, ctx.now);
+                    if running.is_answered() {
+                        responses = running.finish_round(ctx.now);
                         continue;
                     }
-                    if way.changes() {
-                        self.changes += 1;
-                        way.change = Some(self.changes);
+                    if running.is_write_round() {
+                        self.last_write_seq += 1;
+                        running.write_seq = Some(self.last_write_seq);
                         // Transactional writes can be rolled back until the commit decision.
-                        if way.wish.within.is_none() || way.job.is_decided() {
-                            way.is_bound = true;
-                            self.keep(Some(&way), turn);
+                        if running.queued.implicit_txn.is_none() || running.job.is_decided() {
+                            running.is_irrevocable = true;
+                            self.save_snapshot(Some(&running), ctx);
                         }
                     }
-                    self.send(&way, turn);
-                    if let Some(patience) = self.patience().filter(|_| way.change.is_none()) {
-                        turn.arm(Timer::Hedge(way.wish.number), patience);
+                    self.send_pending(&running, ctx);
+                    if let Some(hedge_delay) =
+                        self.hedge_delay().filter(|_| running.write_seq.is_none())
+                    {
+                        ctx.set_timer(Timer::Hedge(running.queued.id), hedge_delay);
                     }
-                    return self.ways.push(way);
+                    return self.in_flight.push(running);
                 }
                 Ok(Next::Wait) => {
-                    way.tried = self.told;
-                    if !way.waits {
-                        way.waits = true;
-                        turn.disarm(Timer::Timeout(way.wish.number));
-                        turn.disarm(Timer::Again(way.wish.number));
-                        let (person, text) = (way.wish.person.clone(), way.wish.text.clone());
-                        turn.note(Note::Waits(person, text, self.blocking(&way).into()));
+                    running.last_attempt_seq = self.event_seq;
+                    if !running.is_blocked {
+                        running.is_blocked = true;
+                        ctx.cancel_timer(Timer::Timeout(running.queued.id));
+                        ctx.cancel_timer(Timer::Retransmit(running.queued.id));
+                        let (client, text) =
+                            (running.queued.client.clone(), running.queued.text.clone());
+                        ctx.trace(SqlEvent::Blocked(client, text, self.blockers(&running).into()));
                     }
-                    return self.ways.push(way);
+                    return self.in_flight.push(running);
                 }
-                Ok(Next::Done(reply)) if way.missing.is_empty() => break Came::Done(reply),
-                Ok(Next::Done(reply)) => break Came::Part(reply, way.missing.clone()),
-                Err(problem) => break Came::Refused(problem),
+                Ok(Next::Done(reply)) if running.skipped_nodes.is_empty() => {
+                    break StatementResult::Done(reply);
+                }
+                Ok(Next::Done(reply)) => {
+                    break StatementResult::Partial(reply, running.skipped_nodes.clone());
+                }
+                Err(error) => break StatementResult::Error(error),
             }
         };
-        self.end(&way.wish, came, Some(&way), turn);
+        self.finish(&running.queued, result, Some(&running), ctx);
     }
 
-    fn keep(&self, way: Option<&Way>, turn: Out<'_, '_>) {
-        let bound = self.ways.iter().chain(way).filter(|way| way.is_bound);
-        let is_used = self.has_begun || !self.engine.transactions.is_idle();
-        let books = Books {
+    fn save_snapshot(&self, running: Option<&RunningStatement>, ctx: Ctx<'_, '_>) {
+        let irrevocable =
+            self.in_flight.iter().chain(running).filter(|running| running.is_irrevocable);
+        let is_used = self.has_seen_transaction || !self.engine.transactions.is_idle();
+        let snapshot = GatewaySnapshot {
             engine: self.engine.clone(),
-            changes: self.changes,
-            ways: bound.cloned().collect(),
-            people: if is_used { self.people.clone() } else { Vec::new() },
+            last_write_seq: self.last_write_seq,
+            in_flight: irrevocable.cloned().collect(),
+            clients: if is_used { self.clients.clone() } else { Vec::new() },
         };
-        turn.save(Kept::Books(Box::new(books)));
+        ctx.persist(SqlWalRecord::Snapshot(Box::new(snapshot)));
     }
 
     /// Delay before a read is also sent to another replica.
-    fn patience(&self) -> Option<Span> {
-        match self.setting.hedge? {
-            Hedge::After(span) => Some(span),
-            Hedge::Beyond(part) => {
-                (self.waits.total() >= KNOWN).then(|| self.waits.quantile(part.into()))
-            }
+    fn hedge_delay(&self) -> Option<Duration> {
+        match self.config.hedge? {
+            HedgePolicy::After(span) => Some(span),
+            HedgePolicy::Quantile(permille) => (self.read_latencies.total() >= MIN_LATENCY_SAMPLES)
+                .then(|| self.read_latencies.quantile(permille.into())),
         }
     }
 
     /// Sends all unanswered requests and arms the retransmission timer.
-    fn send(&self, way: &Way, turn: Out<'_, '_>) {
-        for (node, asked) in way.open() {
-            if let Some(node) = self.setting.nodes.get(node as usize) {
-                turn.send(*node, Message::Ask(Rc::new(asked)));
+    fn send_pending(&self, running: &RunningStatement, ctx: Ctx<'_, '_>) {
+        for (node, request) in running.pending_requests() {
+            if let Some(node) = self.config.nodes.get(node as usize) {
+                ctx.send(*node, Message::Request(Rc::new(request)));
             }
         }
-        turn.arm(Timer::Again(way.wish.number), Span(self.setting.timeout.0 / 4));
+        ctx.set_timer(Timer::Retransmit(running.queued.id), Duration(self.config.timeout.0 / 4));
     }
 
-    fn end(&mut self, wish: &Wish, came: Came, way: Option<&Way>, turn: Out<'_, '_>) {
-        turn.disarm(Timer::Timeout(wish.number));
-        turn.disarm(Timer::Again(wish.number));
-        if self.setting.hedge.is_some() {
-            turn.disarm(Timer::Hedge(wish.number));
+    fn finish(
+        &mut self,
+        queued: &QueuedStatement,
+        result: StatementResult,
+        running: Option<&RunningStatement>,
+        ctx: Ctx<'_, '_>,
+    ) {
+        ctx.cancel_timer(Timer::Timeout(queued.id));
+        ctx.cancel_timer(Timer::Retransmit(queued.id));
+        if self.config.hedge.is_some() {
+            ctx.cancel_timer(Timer::Hedge(queued.id));
         }
-        let is_bound = way.is_some_and(|way| way.is_bound);
-        if wish.is_change() && (wish.within.is_none() || is_bound || wish.is_two_phase()) {
-            self.keep(None, turn);
+        let is_irrevocable = running.is_some_and(|running| running.is_irrevocable);
+        if queued.is_write()
+            && (queued.implicit_txn.is_none() || is_irrevocable || queued.is_two_phase())
+        {
+            self.save_snapshot(None, ctx);
         }
-        let next = self.line.iter_mut().find(|other| other.batch == wish.batch);
-        match (&came, next) {
-            (Came::Done(_) | Came::Part(..), Some(next)) => {
-                next.since = turn.now;
-                turn.arm(Timer::Timeout(next.number), self.setting.timeout);
+        let next = self.queue.iter_mut().find(|other| other.batch == queued.batch);
+        match (&result, next) {
+            (StatementResult::Done(_) | StatementResult::Partial(..), Some(next)) => {
+                next.started_at = ctx.now;
+                ctx.set_timer(Timer::Timeout(next.id), self.config.timeout);
             }
             (_, None) => {}
             // An error skips the rest of the batch.
-            (_, Some(_)) => self.line.retain(|other| other.batch != wish.batch),
+            (_, Some(_)) => self.queue.retain(|other| other.batch != queued.batch),
         }
-        self.told += 1;
-        self.tell(wish, came, way, turn);
+        self.event_seq += 1;
+        self.report(queued, result, running, ctx);
     }
 
-    fn tell(&self, wish: &Wish, came: Came, way: Option<&Way>, turn: Out<'_, '_>) {
-        let outcome = Outcome {
-            person: wish.person.clone(),
-            text: wish.text.clone(),
-            took: turn.now.since(wish.since),
-            came,
-            within: wish.within,
-            order: self.told,
-            late: way.is_some_and(|way| way.is_told),
-            cost: way.map(|way| way.cost.clone()).unwrap_or_default(),
-            hedged: way.map(|way| way.hedged.clone()).unwrap_or_default(),
-            plan: way.and_then(|way| way.plan.clone()),
+    fn report(
+        &self,
+        queued: &QueuedStatement,
+        result: StatementResult,
+        running: Option<&RunningStatement>,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let outcome = StatementOutcome {
+            client: queued.client.clone(),
+            text: queued.text.clone(),
+            latency: ctx.now.since(queued.started_at),
+            result,
+            implicit_txn: queued.implicit_txn,
+            seq: self.event_seq,
+            was_pending: running.is_some_and(|running| running.reported_pending),
+            cost: running.map(|running| running.cost.clone()).unwrap_or_default(),
+            hedged: running.map(|running| running.hedged.clone()).unwrap_or_default(),
+            plan: running.and_then(|running| running.plan.clone()),
         };
-        turn.note(Note::Ended(Rc::new(outcome)));
+        ctx.trace(SqlEvent::Completed(Rc::new(outcome)));
     }
 
-    pub(super) fn hear(&mut self, from: NodeId, told: &Told, turn: Out<'_, '_>) {
-        let of = |way: &Way| way.wish.number == told.place.statement;
-        let Some(at) = self.ways.iter().position(of) else { return };
-        let Some(from) = self.setting.nodes.iter().position(|node| *node == from) else { return };
-        let taken = self.ways[at].take(from as u32, told, turn.now);
-        if let (Some(took), Some(Hedge::Beyond(_))) = (taken.took, self.setting.hedge) {
-            self.waits.add(took);
+    pub(super) fn on_response(
+        &mut self,
+        from: NodeId,
+        response: &ResponseEnvelope,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let is_target =
+            |running: &RunningStatement| running.queued.id == response.request_id.statement;
+        let Some(index) = self.in_flight.iter().position(is_target) else { return };
+        let Some(from) = self.config.nodes.iter().position(|node| *node == from) else { return };
+        let progress = self.in_flight[index].record_response(from as u32, response, ctx.now);
+        if let (Some(latency), Some(HedgePolicy::Quantile(_))) =
+            (progress.latency, self.config.hedge)
+        {
+            self.read_latencies.add(latency);
         }
-        for other in taken.others {
-            if let Some(node) = self.setting.nodes.get(other as usize) {
-                turn.send(*node, Message::Stop(told.place));
+        for other in progress.to_cancel {
+            if let Some(node) = self.config.nodes.get(other as usize) {
+                ctx.send(*node, Message::Cancel(response.request_id));
             }
         }
-        if !taken.is_last {
+        if !progress.is_complete {
             return;
         }
-        let mut way = self.ways.remove(at);
-        let answers = way.answers(turn.now);
-        self.go_on(way, answers, turn);
-        self.flow(turn);
+        let mut running = self.in_flight.remove(index);
+        let responses = running.finish_round(ctx.now);
+        self.advance(running, responses, ctx);
+        self.schedule(ctx);
     }
 
-    pub(super) fn ring(&mut self, timer: Timer, turn: Out<'_, '_>) {
+    pub(super) fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
         match timer {
-            Timer::Again(number) | Timer::Hedge(number) => {
-                let at = self.ways.iter().position(|way| way.wish.number == number);
-                if let Some(at) = at {
-                    if self.ways[at].is_bound {
+            Timer::Retransmit(id) | Timer::Hedge(id) => {
+                let index = self.in_flight.iter().position(|running| running.queued.id == id);
+                if let Some(index) = index {
+                    if self.in_flight[index].is_irrevocable {
                         // A timer from the previous round must not announce a decision that is not durable yet.
-                        turn.fence();
+                        ctx.fence();
                     }
-                    self.ways[at].turn_to_others();
-                    self.send(&self.ways[at], turn);
+                    self.in_flight[index].rotate_replicas();
+                    self.send_pending(&self.in_flight[index], ctx);
                 }
             }
-            Timer::Timeout(number) => self.late(number, turn),
+            Timer::Timeout(id) => self.on_timeout(id, ctx),
         }
     }
 
-    fn late(&mut self, number: u64, turn: Out<'_, '_>) {
-        if let Some(at) = self.line.iter().position(|wish| wish.number == number) {
+    fn on_timeout(&mut self, id: u64, ctx: Ctx<'_, '_>) {
+        if let Some(index) = self.queue.iter().position(|queued| queued.id == id) {
             // The statement may be queued behind an unacknowledged write; name those nodes.
-            let bound = self.ways.iter().find(|way| way.is_bound);
-            let silent = bound.map(Way::silent).unwrap_or_default();
-            if let Some(wish) = self.line.remove(at) {
-                self.line.retain(|other| other.batch != wish.batch);
-                self.told += 1;
-                self.tell(&wish, Came::Silent(silent), None, turn);
-                if wish.in_block {
-                    self.line.insert(at, Wish { is_cancelled: true, ..wish });
+            let irrevocable = self.in_flight.iter().find(|running| running.is_irrevocable);
+            let unresponsive =
+                irrevocable.map(RunningStatement::unresponsive_nodes).unwrap_or_default();
+            if let Some(queued) = self.queue.remove(index) {
+                self.queue.retain(|other| other.batch != queued.batch);
+                self.event_seq += 1;
+                self.report(&queued, StatementResult::Silent(unresponsive), None, ctx);
+                if queued.in_block {
+                    self.queue.insert(index, QueuedStatement { is_cancelled: true, ..queued });
                 }
             }
-            return self.flow(turn);
+            return self.schedule(ctx);
         }
-        let Some(at) = self.ways.iter().position(|way| way.wish.number == number) else { return };
-        let silent = self.ways[at].silent();
-        if self.ways[at].is_bound {
+        let Some(index) = self.in_flight.iter().position(|running| running.queued.id == id) else {
+            return;
+        };
+        let unresponsive = self.in_flight[index].unresponsive_nodes();
+        if self.in_flight[index].is_irrevocable {
             // The client is promised that the change will complete, so the decision must be durable.
-            turn.fence();
-            self.told += 1;
-            let way = &self.ways[at];
-            self.tell(&way.wish, Came::Open(silent), Some(way), turn);
-            self.ways[at].is_told = true;
-            return self.flow(turn);
+            ctx.fence();
+            self.event_seq += 1;
+            let running = &self.in_flight[index];
+            self.report(
+                &running.queued,
+                StatementResult::Pending(unresponsive),
+                Some(running),
+                ctx,
+            );
+            self.in_flight[index].reported_pending = true;
+            return self.schedule(ctx);
         }
-        let mut way = self.ways.remove(at);
-        let answers = way.answers(turn.now);
-        let is_query = !way.wish.is_change() && way.wish.within.is_none();
-        if self.setting.partial && is_query {
-            way.missing.extend(&silent);
-            turn.arm(Timer::Timeout(number), self.setting.timeout);
+        let mut running = self.in_flight.remove(index);
+        let responses = running.finish_round(ctx.now);
+        let is_query = !running.queued.is_write() && running.queued.implicit_txn.is_none();
+        if self.config.allow_partial && is_query {
+            running.skipped_nodes.extend(&unresponsive);
+            ctx.set_timer(Timer::Timeout(id), self.config.timeout);
         }
-        if (self.setting.partial || self.setting.hides) && is_query {
-            self.go_on(way, answers, turn);
-            return self.flow(turn);
+        if (self.config.allow_partial || self.config.hide_partial) && is_query {
+            self.advance(running, responses, ctx);
+            return self.schedule(ctx);
         }
-        if let Some(before) = way.before.take() {
-            self.engine = *before;
+        if let Some(engine_backup) = running.engine_backup.take() {
+            self.engine = *engine_backup;
         }
-        way.job.give_up(&mut self.engine);
-        let wish = way.wish.clone();
-        turn.disarm(Timer::Again(number));
-        self.line.retain(|other| other.batch != wish.batch);
-        self.told += 1;
-        self.tell(&wish, Came::Silent(silent), Some(&way), turn);
-        self.flow(turn);
+        running.job.abort(&mut self.engine);
+        let queued = running.queued.clone();
+        ctx.cancel_timer(Timer::Retransmit(id));
+        self.queue.retain(|other| other.batch != queued.batch);
+        self.event_seq += 1;
+        self.report(&queued, StatementResult::Silent(unresponsive), Some(&running), ctx);
+        self.schedule(ctx);
     }
 }

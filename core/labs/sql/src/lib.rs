@@ -21,30 +21,30 @@
 
 extern crate alloc;
 
-mod beside;
 pub mod bugs;
 pub mod build;
-mod caused;
 pub mod client;
+pub mod command;
 pub mod cost;
+pub mod display;
+pub mod dry_run;
 pub mod fact;
 pub mod gateway;
-pub mod law;
+pub mod invariants;
+pub mod keywords;
 pub mod machine;
-pub mod measure;
 pub mod message;
-pub mod order;
-pub mod rehearse;
+pub mod metrics;
+mod read_cost;
+mod reference;
 pub mod shard;
-pub mod show;
 pub mod spec;
-pub mod tell;
+mod statement;
+pub mod statement_view;
 pub mod view_model;
-mod way;
-pub mod words;
 
 pub use machine::Process;
-pub use message::{Message, Note, Request, Timer};
+pub use message::{Message, Request, SqlEvent, Timer};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -54,24 +54,24 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = SqlEvent;
+    type Metrics = metrics::SqlMetrics;
+    type Monitor = invariants::ResultChecker;
+    type Invariant = invariants::SqlInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
-        message: tell::message,
+        state: fact::describe_state,
+        disk: fact::describe_disk,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::form,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::mark,
     };
 }

@@ -1,17 +1,17 @@
 //! The lab's `Machine`: a node is either the gateway or a shard.
 
-use super::gateway::{Books, Gateway};
-use super::message::Work;
-use super::shard::{Shard, Shelf};
-use super::spec::Hedge;
-use super::{Message, Note, Request, Timer};
+use super::gateway::{Gateway, GatewaySnapshot};
+use super::message::ScanBatch;
+use super::shard::{Shard, ShardState};
+use super::spec::HedgePolicy;
+use super::{Message, Request, SqlEvent, Timer};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::machine::{Effect, Input, Machine, Turn};
-use shardlab_base::{NodeId, Rng, Span, Watch};
-use shardlab_runtime::client::{Noted, Reply};
-use shardlab_sql::shard::{Open, Request as Wanted};
+use shardlab_base::machine::{Context, Effect, Input, Machine};
+use shardlab_base::{BudgetRef, Duration, NodeId, Rng};
+use shardlab_runtime::client::{NodeEvent, Reply};
+use shardlab_sql::shard::{ShardRequest, ShardTxn};
 
 #[derive(Clone, Debug)]
 pub enum Process {
@@ -21,52 +21,52 @@ pub enum Process {
 
 #[derive(Clone, Debug)]
 pub enum Config {
-    Gateway(Rc<Setting>),
+    Gateway(Rc<GatewayConfig>),
     Shard {
         /// Planted bug: acknowledge writes before they are durable.
-        early: bool,
+        early_ack: bool,
         /// Scan in batches, so that a hedged read can be cancelled.
-        stops: bool,
-        watch: Watch,
+        cancellable: bool,
+        budget: BudgetRef,
     },
 }
 
 #[derive(Clone, Debug)]
-pub struct Setting {
+pub struct GatewayConfig {
     /// Storage nodes: the first replica of every shard, then the second, and so on.
     pub nodes: Rc<[NodeId]>,
     /// Replicas per shard.
     pub replicas: u32,
-    pub hedge: Option<Hedge>,
+    pub hedge: Option<HedgePolicy>,
     /// Statement timeout.
-    pub timeout: Span,
+    pub timeout: Duration,
     /// Answer queries without unresponsive shards, and mark the result as partial.
-    pub partial: bool,
+    pub allow_partial: bool,
     /// Planted bug: return partial results without marking them.
-    pub hides: bool,
-    pub watch: Watch,
+    pub hide_partial: bool,
+    pub budget: BudgetRef,
 }
 
 /// A node's disk. Only the field for its role is set, once it has written.
 #[derive(Clone, Debug, Default)]
-pub struct Held {
-    pub books: Option<Box<Books>>,
-    pub shelf: Option<Box<Shelf>>,
+pub struct SqlDurableState {
+    pub gateway: Option<Box<GatewaySnapshot>>,
+    pub shard: Option<Box<ShardState>>,
 }
 
 #[derive(Clone, Debug)]
-pub enum Kept {
-    Books(Box<Books>),
+pub enum SqlWalRecord {
+    Snapshot(Box<GatewaySnapshot>),
     /// A non-transactional write: sequence number, request and the budget for applying it.
-    Change(u64, Rc<Wanted>, Watch),
+    Write(u64, Rc<ShardRequest>, BudgetRef),
     /// The write set of a prepared transaction.
-    Promise(Box<Open>),
-    Commit(Rc<Wanted>),
+    Prepare(Box<ShardTxn>),
+    Commit(Rc<ShardRequest>),
 }
 
-impl Setting {
+impl GatewayConfig {
     #[must_use]
-    pub fn shards(&self) -> usize {
+    pub fn shard_count(&self) -> usize {
         self.nodes.len() / (self.replicas as usize).max(1)
     }
 }
@@ -75,80 +75,86 @@ impl Setting {
 ///
 /// A second save would be issued only after the first had landed. By then a later step may have
 /// saved a commit decision, which the stale snapshot would overwrite.
-fn with_single_save(turn: &mut Turn<'_, Process>, step: impl FnOnce(&mut Turn<'_, Process>)) {
+fn with_single_save(ctx: &mut Context<'_, Process>, step: impl FnOnce(&mut Context<'_, Process>)) {
     let mut effects = Vec::new();
     let mut first_save = None;
     let mut buffer = |effect| match (&effect, first_save) {
-        (Effect::Save(_), Some(position)) => effects[position] = effect,
-        (Effect::Save(_), None) => {
+        (Effect::Persist(_), Some(position)) => effects[position] = effect,
+        (Effect::Persist(_), None) => {
             first_save = Some(effects.len());
             effects.push(effect);
         }
         _ => effects.push(effect),
     };
-    step(&mut Turn::passing(turn.id, turn.now, turn.rng, &mut buffer));
+    step(&mut Context::with_callback(ctx.id, ctx.now, ctx.rng, &mut buffer));
     for effect in effects {
-        turn.emit(effect);
+        ctx.emit(effect);
     }
 }
 
 impl Machine for Process {
     type Config = Config;
-    type Durable = Held;
-    type Write = Kept;
+    type Durable = SqlDurableState;
+    type Write = SqlWalRecord;
     type Message = Message;
     type Timer = Timer;
     type Request = Request;
     type Reply = Reply;
-    type Note = Noted<Note>;
+    type TraceEvent = NodeEvent<SqlEvent>;
 
-    fn boot(config: &Config, held: &Held, turn: &mut Turn<'_, Self>) -> Self {
+    fn boot(config: &Config, durable: &SqlDurableState, ctx: &mut Context<'_, Self>) -> Self {
         match config {
-            Config::Gateway(setting) => {
-                Self::Gateway(Box::new(Gateway::boot(setting, held.books.as_deref(), turn)))
-            }
-            Config::Shard { early, stops, watch } => {
-                Self::Shard(Box::new(Shard::boot((*early, *stops), held.shelf.as_deref(), *watch)))
-            }
+            Config::Gateway(gateway_config) => Self::Gateway(Box::new(Gateway::boot(
+                gateway_config,
+                durable.gateway.as_deref(),
+                ctx,
+            ))),
+            Config::Shard { early_ack, cancellable, budget } => Self::Shard(Box::new(Shard::boot(
+                (*early_ack, *cancellable),
+                durable.shard.as_deref(),
+                *budget,
+            ))),
         }
     }
 
-    fn settle(durable: &mut Held, write: Kept) {
+    fn apply_write(durable: &mut SqlDurableState, write: SqlWalRecord) {
         match write {
-            Kept::Books(books) => durable.books = Some(books),
-            Kept::Change(number, wanted, watch) => {
-                let shelf = durable.shelf.get_or_insert_default();
-                shelf.store.watch = watch;
-                shelf.change(number, &wanted);
+            SqlWalRecord::Snapshot(snapshot) => durable.gateway = Some(snapshot),
+            SqlWalRecord::Write(seq, payload, budget) => {
+                let state = durable.shard.get_or_insert_default();
+                state.store.budget = budget;
+                state.apply_write(seq, &payload);
             }
-            Kept::Promise(open) => durable.shelf.get_or_insert_default().store.keep(*open),
-            Kept::Commit(wanted) => {
-                durable.shelf.get_or_insert_default().store.answer(&wanted);
+            SqlWalRecord::Prepare(prepared) => {
+                durable.shard.get_or_insert_default().store.restore_prepared(*prepared)
+            }
+            SqlWalRecord::Commit(payload) => {
+                durable.shard.get_or_insert_default().store.handle(&payload);
             }
         }
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match (self, input) {
-            (Self::Gateway(it), Input::Request { request: Request::Run(deed, status), .. }) => {
-                with_single_save(turn, |turn| it.run(&deed, status, turn));
+            (Self::Gateway(it), Input::Request { request: Request::Run(command, status), .. }) => {
+                with_single_save(ctx, |ctx| it.on_request(&command, status, ctx));
             }
-            (Self::Gateway(it), Input::Message { from, message: Message::Tell(told) }) => {
-                with_single_save(turn, |turn| it.hear(from, &told, turn));
+            (Self::Gateway(it), Input::Message { from, message: Message::Response(response) }) => {
+                with_single_save(ctx, |ctx| it.on_response(from, &response, ctx));
             }
             (Self::Gateway(it), Input::Timer(timer)) => {
-                with_single_save(turn, |turn| it.ring(timer, turn));
+                with_single_save(ctx, |ctx| it.on_timer(timer, ctx));
             }
-            (Self::Shard(it), Input::Message { from, message: Message::Ask(asked) }) => {
-                it.ask(from, &asked, turn);
+            (Self::Shard(it), Input::Message { from, message: Message::Request(request) }) => {
+                it.on_request(from, &request, ctx);
             }
-            (Self::Shard(it), Input::Message { message: Message::Read(work), .. }) => {
-                it.done(work.place, turn);
+            (Self::Shard(it), Input::Message { message: Message::Scan(work), .. }) => {
+                it.on_batch_scanned(work.request_id, ctx);
             }
-            (Self::Shard(it), Input::Message { message: Message::Stop(place), .. }) => {
-                it.stop(place);
+            (Self::Shard(it), Input::Message { message: Message::Cancel(request_id), .. }) => {
+                it.cancel(request_id);
             }
-            (_, Input::WriteFailed(_)) => turn.halt(),
+            (_, Input::WriteFailed(_)) => ctx.halt(),
             (Self::Gateway(_), Input::Message { .. })
             | (Self::Shard(_), Input::Message { .. } | Input::Request { .. } | Input::Timer(_)) => {
             }
@@ -156,45 +162,46 @@ impl Machine for Process {
     }
 
     /// Each write is a single record, discarded if torn.
-    fn tear(_: Kept, _: &mut Rng) -> Option<Kept> {
+    fn tear_write(_: SqlWalRecord, _: &mut Rng) -> Option<SqlWalRecord> {
         None
     }
 
-    fn corrupt(_: &mut Held, _: &mut Rng) -> bool {
+    fn corrupt(_: &mut SqlDurableState, _: &mut Rng) -> bool {
         false
     }
 
-    fn disk_bytes(held: &Held) -> u64 {
-        let parts = held.shelf.iter().flat_map(|shelf| shelf.store.parts());
+    fn disk_bytes(durable: &SqlDurableState) -> u64 {
+        let parts = durable.shard.iter().flat_map(|state| state.store.partitions());
         let rows = parts.flat_map(|(_, part)| part.rows());
-        let rows = rows.map(|row| row.iter().map(shardlab_sql::Value::bytes).sum::<u64>()).sum();
-        held.books.as_ref().map_or(rows, |books| books.bytes())
+        let rows =
+            rows.map(|row| row.iter().map(shardlab_sql::Value::size_bytes).sum::<u64>()).sum();
+        durable.gateway.as_ref().map_or(rows, |snapshot| snapshot.bytes())
     }
 
     fn message_bytes(message: &Message) -> u64 {
         match message {
-            Message::Ask(asked) => asked.wanted.bytes(),
-            Message::Tell(told) => told.answer.bytes(),
+            Message::Request(request) => request.payload.bytes(),
+            Message::Response(response) => response.answer.bytes(),
             // A self-message that never crosses the network.
-            Message::Read(_) => 0,
-            Message::Stop(_) => 16,
+            Message::Scan(_) => 0,
+            Message::Cancel(_) => 16,
         }
     }
 
     fn message_entries(message: &Message) -> u64 {
         match message {
-            Message::Ask(asked) => asked.wanted.rows(),
-            Message::Tell(told) => told.answer.rows(),
-            Message::Read(Work { rows, .. }) => *rows,
-            Message::Stop(_) => 0,
+            Message::Request(request) => request.payload.rows(),
+            Message::Response(response) => response.answer.rows(),
+            Message::Scan(ScanBatch { rows, .. }) => *rows,
+            Message::Cancel(_) => 0,
         }
     }
 
-    fn write_bytes(write: &Kept) -> u64 {
+    fn write_bytes(write: &SqlWalRecord) -> u64 {
         match write {
-            Kept::Books(books) => books.bytes(),
-            Kept::Change(_, wanted, _) | Kept::Commit(wanted) => wanted.bytes(),
-            Kept::Promise(open) => open.bytes(),
+            SqlWalRecord::Snapshot(snapshot) => snapshot.bytes(),
+            SqlWalRecord::Write(_, payload, _) | SqlWalRecord::Commit(payload) => payload.bytes(),
+            SqlWalRecord::Prepare(prepared) => prepared.bytes(),
         }
     }
 }

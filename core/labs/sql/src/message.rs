@@ -1,31 +1,31 @@
 //! Messages, timers and trace events of the SQL lab.
 
 use super::client::ClientStatus;
-use super::cost::Cost;
-use super::order::Deed;
+use super::command::SqlCommand;
+use super::cost::StatementCost;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
-use shardlab_base::{Form, Span};
-use shardlab_sql::shard::{Answer, Request as Wanted};
-use shardlab_sql::spread::Note as Plan;
-use shardlab_sql::{Problem, Reply};
+use shardlab_base::{Duration, MessageClass};
+use shardlab_sql::distributed_planner::ExplainNode as Plan;
+use shardlab_sql::shard::{ShardRequest, ShardResponse};
+use shardlab_sql::{Reply, SqlError};
 
 #[derive(Clone, Debug)]
 pub enum Message {
-    Ask(Rc<Asked>),
-    Tell(Rc<Told>),
+    Request(Rc<RequestEnvelope>),
+    Response(Rc<ResponseEnvelope>),
     /// A shard's message to itself, which models the time spent scanning rows.
-    Read(Work),
+    Scan(ScanBatch),
     /// Cancels a read that another replica has answered.
-    Stop(Place),
+    Cancel(ShardRequestId),
 }
 
-tagged!(Message { 0 Ask(a), 1 Tell(a), 2 Read(a), 3 Stop(a) });
+tagged!(Message { 0 Request(a), 1 Response(a), 2 Scan(a), 3 Cancel(a) });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Place {
+pub struct ShardRequestId {
     pub statement: u64,
     pub round: u32,
     /// Index of the request within its round.
@@ -33,44 +33,44 @@ pub struct Place {
 }
 
 #[derive(Clone, Debug)]
-pub struct Asked {
-    pub place: Place,
+pub struct RequestEnvelope {
+    pub request_id: ShardRequestId,
     /// Set for writes, so that shards apply each once and in order.
-    pub change: Option<u64>,
-    pub wanted: Rc<Wanted>,
+    pub write_seq: Option<u64>,
+    pub payload: Rc<ShardRequest>,
 }
 
-impl Hash for Asked {
+impl Hash for RequestEnvelope {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.place, self.change, self.wanted.rows(), self.wanted.bytes()).hash(state);
+        (self.request_id, self.write_seq, self.payload.rows(), self.payload.bytes()).hash(state);
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Told {
-    pub place: Place,
-    pub answer: Rc<Answer>,
-    pub work: u64,
+pub struct ResponseEnvelope {
+    pub request_id: ShardRequestId,
+    pub answer: Rc<ShardResponse>,
+    pub rows_scanned: u64,
 }
 
-impl Hash for Told {
+impl Hash for ResponseEnvelope {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.place, self.work, self.answer.bytes()).hash(state);
+        (self.request_id, self.rows_scanned, self.answer.bytes()).hash(state);
         match &*self.answer {
-            Answer::Rows(rows) => rows.hash(state),
+            ShardResponse::Rows(rows) => rows.hash(state),
             // The trace hash must not depend on the memory layout of rows.
-            Answer::Groups(block) => {
+            ShardResponse::Groups(block) => {
                 block.rows().len().hash(state);
                 block.rows().for_each(|row| row.hash(state));
             }
-            Answer::Done | Answer::Failed(_) => {}
+            ShardResponse::Done | ShardResponse::Failed(_) => {}
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Work {
-    pub place: Place,
+pub struct ScanBatch {
+    pub request_id: ShardRequestId,
     pub rows: u64,
 }
 
@@ -79,24 +79,26 @@ impl Message {
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Ask(asked) if asked.change.is_some() => "change",
-            Self::Ask(_) => "question",
-            Self::Tell(_) => "answer",
-            Self::Read(_) => "work",
-            Self::Stop(_) => "stop",
+            Self::Request(request) if request.write_seq.is_some() => "change",
+            Self::Request(_) => "question",
+            Self::Response(_) => "answer",
+            Self::Scan(_) => "work",
+            Self::Cancel(_) => "stop",
         }
     }
 
     /// The message's shape in diagrams.
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn form(&self) -> MessageClass {
         match self {
-            Self::Ask(asked) if asked.change.is_some() => Form::Data,
-            Self::Ask(_) => Form::Ask,
-            Self::Tell(told) if matches!(*told.answer, Answer::Failed(_)) => Form::No,
-            Self::Tell(_) => Form::Tell,
-            Self::Read(_) => Form::Pulse,
-            Self::Stop(_) => Form::Pulse,
+            Self::Request(request) if request.write_seq.is_some() => MessageClass::Data,
+            Self::Request(_) => MessageClass::Request,
+            Self::Response(response) if matches!(*response.answer, ShardResponse::Failed(_)) => {
+                MessageClass::Reject
+            }
+            Self::Response(_) => MessageClass::Response,
+            Self::Scan(_) => MessageClass::Heartbeat,
+            Self::Cancel(_) => MessageClass::Heartbeat,
         }
     }
 }
@@ -104,14 +106,14 @@ impl Message {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// A client runs SQL, starting from the given transaction status.
-    Run(Deed, ClientStatus),
+    Run(SqlCommand, ClientStatus),
 }
 
 impl Hash for Request {
     fn hash<H: Hasher>(&self, state: &mut H) {
         // The status follows from earlier requests, which the trace hash covers already.
-        let Self::Run(deed, _) = self;
-        (0_u8, deed).hash(state);
+        let Self::Run(command, _) = self;
+        (0_u8, command).hash(state);
     }
 }
 
@@ -119,121 +121,121 @@ impl Hash for Request {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     Timeout(u64),
-    Again(u64),
+    Retransmit(u64),
     Hedge(u64),
 }
 
-tagged!(Timer { 0 Timeout(a), 1 Again(a), 2 Hedge(a) });
+tagged!(Timer { 0 Timeout(a), 1 Retransmit(a), 2 Hedge(a) });
 
 #[derive(Clone, Debug)]
-pub enum Note {
+pub enum SqlEvent {
     /// A non-transactional statement started: client and SQL text.
-    Began(Rc<str>, Rc<str>),
+    Started(Rc<str>, Rc<str>),
     /// A statement finished or timed out.
-    Ended(Rc<Outcome>),
+    Completed(Rc<StatementOutcome>),
     /// Client, SQL text, whether the transaction is implicit, and the gateway's event sequence
     /// number.
-    Within(Rc<str>, Rc<str>, bool, u64),
+    StartedInTxn(Rc<str>, Rc<str>, bool, u64),
     /// A statement waits for a lock: client, SQL text and blocking clients.
-    Waits(Rc<str>, Rc<str>, Rc<[Rc<str>]>),
+    Blocked(Rc<str>, Rc<str>, Rc<[Rc<str>]>),
     /// The gateway restarted. The listed clients' transactions will commit; other open ones are
     /// lost.
-    Back(Rc<[Rc<str>]>),
+    Recovered(Rc<[Rc<str>]>),
     /// A transaction failed because one of its statements was dropped from the queue.
     Aborted {
-        person: Rc<str>,
+        client: Rc<str>,
         /// The dropped statement would have ended the block, so the session has left it.
         ends_block: bool,
         /// Sequence number among the gateway's reports.
-        order: u64,
+        seq: u64,
     },
 }
 
-tagged!(Note {
-    0 Began(a, b), 1 Ended(a), 2 Within(a, b, c, d), 3 Waits(a, b, c), 4 Back(a),
-    5 Aborted { person, ends_block, order },
+tagged!(SqlEvent {
+    0 Started(a, b), 1 Completed(a), 2 StartedInTxn(a, b, c, d), 3 Blocked(a, b, c), 4 Recovered(a),
+    5 Aborted { client, ends_block, seq },
 });
 
 #[derive(Clone, Debug)]
-pub struct Outcome {
-    pub person: Rc<str>,
+pub struct StatementOutcome {
+    pub client: Rc<str>,
     pub text: Rc<str>,
     /// Includes time spent queued.
-    pub took: Span,
-    pub came: Came,
+    pub latency: Duration,
+    pub result: StatementResult,
     /// `None` outside a transaction, `Some(true)` in a single-statement one, `Some(false)` in a
     /// block.
-    pub within: Option<bool>,
+    pub implicit_txn: Option<bool>,
     /// The gateway's event sequence number. Events that wait for the disk can be emitted out of
     /// order.
-    pub order: u64,
+    pub seq: u64,
     /// The statement was reported as pending earlier, or resumed after a restart.
-    pub late: bool,
-    pub cost: Cost,
-    pub hedged: Hedged,
+    pub was_pending: bool,
+    pub cost: StatementCost,
+    pub hedged: HedgeStats,
     pub plan: Option<Rc<Plan>>,
 }
 
-impl Hash for Outcome {
+impl Hash for StatementOutcome {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (&self.person, &self.text, self.took, self.late, &self.cost).hash(state);
+        (&self.client, &self.text, self.latency, self.was_pending, &self.cost).hash(state);
         if !self.hedged.shards.is_empty() {
             self.hedged.shards.hash(state);
         }
-        match &self.came {
-            Came::Done(reply) => (0_u8, &reply.done, &reply.rows).hash(state),
-            Came::Refused(problem) => (1_u8, &problem.message).hash(state),
-            Came::Silent(shards) => (2_u8, shards).hash(state),
-            Came::Open(shards) => (3_u8, shards).hash(state),
-            Came::Part(reply, shards) => (4_u8, &reply.rows, shards).hash(state),
+        match &self.result {
+            StatementResult::Done(reply) => (0_u8, &reply.command_tag, &reply.rows).hash(state),
+            StatementResult::Error(error) => (1_u8, &error.message).hash(state),
+            StatementResult::Silent(shards) => (2_u8, shards).hash(state),
+            StatementResult::Pending(shards) => (3_u8, shards).hash(state),
+            StatementResult::Partial(reply, shards) => (4_u8, &reply.rows, shards).hash(state),
         }
     }
 }
 
 #[derive(Clone, Debug)]
-pub enum Came {
+pub enum StatementResult {
     Done(Reply),
-    Refused(Problem),
+    Error(SqlError),
     /// Timed out without effect. Lists the unresponsive node indexes; empty if it only waited in
     /// the queue.
     Silent(Vec<u32>),
     /// Timed out before these nodes acknowledged a write, which will still complete.
-    Open(Vec<u32>),
+    Pending(Vec<u32>),
     /// The result lacks the rows of these unresponsive nodes.
-    Part(Reply, Vec<u32>),
+    Partial(Reply, Vec<u32>),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Hedged {
+pub struct HedgeStats {
     /// Replicas per shard.
     pub replicas: u32,
     /// Number of shard reads, hedged or not.
-    pub questions: u32,
+    pub reads: u32,
     /// The shard of each hedged read, and whether the hedge won.
     pub shards: Vec<(u32, bool)>,
 }
 
-impl Came {
+impl StatementResult {
     /// The complete or partial reply, if any.
     #[must_use]
     pub fn reply(&self) -> Option<&Reply> {
         match self {
-            Self::Done(reply) | Self::Part(reply, _) => Some(reply),
-            Self::Refused(_) | Self::Silent(_) | Self::Open(_) => None,
+            Self::Done(reply) | Self::Partial(reply, _) => Some(reply),
+            Self::Error(_) | Self::Silent(_) | Self::Pending(_) => None,
         }
     }
 }
 
-impl Outcome {
+impl StatementOutcome {
     /// Whether the statement timed out.
     #[must_use]
     pub fn is_unanswered(&self) -> bool {
-        matches!(self.came, Came::Silent(_) | Came::Open(_))
+        matches!(self.result, StatementResult::Silent(_) | StatementResult::Pending(_))
     }
 
     /// Whether the statement ran a plan and returned a result set.
     #[must_use]
     pub fn is_query(&self) -> bool {
-        self.plan.is_some() && self.came.reply().is_some_and(|reply| !reply.columns.is_empty())
+        self.plan.is_some() && self.result.reply().is_some_and(|reply| !reply.columns.is_empty())
     }
 }

@@ -1,163 +1,188 @@
 //! A shard replica: executes gateway requests against its part of each table.
 
-use super::machine::{Kept, Process};
-use super::message::{Asked, Message, Place, Told, Work};
+use super::machine::{Process, SqlWalRecord};
+use super::message::{Message, RequestEnvelope, ResponseEnvelope, ScanBatch, ShardRequestId};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::machine::Turn;
-use shardlab_base::{NodeId, Watch};
-use shardlab_sql::shard::{Answer, Request as Wanted, Store};
-use shardlab_sql::{Dialect, limit};
+use shardlab_base::machine::Context;
+use shardlab_base::{BudgetRef, NodeId};
+use shardlab_sql::shard::{ShardRequest, ShardResponse, ShardStore};
+use shardlab_sql::{Dialect, limits};
 
 /// Shard data, used both in memory and on disk.
 #[derive(Clone, Debug)]
-pub struct Shelf {
-    pub store: Store,
+pub struct ShardState {
+    pub store: ShardStore,
     /// Sequence number and response of the last write, for deduplication.
-    last: (u64, Rc<Answer>),
+    last_write: (u64, Rc<ShardResponse>),
 }
 
-impl Default for Shelf {
+impl Default for ShardState {
     fn default() -> Self {
-        let store = Store::new(Dialect::Postgres, limit::WORK);
-        Self { store, last: (0, Rc::new(Answer::Done)) }
+        let store = ShardStore::new(Dialect::Postgres, limits::DEFAULT_WORK_LIMIT);
+        Self { store, last_write: (0, Rc::new(ShardResponse::Done)) }
     }
 }
 
-impl Shelf {
+impl ShardState {
     /// Returns the number of rows scanned.
-    pub(super) fn change(&mut self, number: u64, wanted: &Wanted) -> u64 {
-        let (answer, work) = self.store.measured(wanted);
-        self.last = (number, Rc::new(answer));
-        work
+    pub(super) fn apply_write(&mut self, seq: u64, payload: &ShardRequest) -> u64 {
+        let (answer, rows_scanned) = self.store.handle_metered(payload);
+        self.last_write = (seq, Rc::new(answer));
+        rows_scanned
     }
 }
 
 #[derive(Clone, Debug)]
 pub struct Shard {
-    shelf: Shelf,
+    state: ShardState,
     /// Planted bug: acknowledge writes before they are durable.
-    early: bool,
-    stops: bool,
+    early_ack: bool,
+    cancellable: bool,
     /// Reads in progress: requester, precomputed response and rows left to scan.
-    reads: Vec<(NodeId, Rc<Told>, u64)>,
+    reads: Vec<(NodeId, Rc<ResponseEnvelope>, u64)>,
 }
 
 /// Rows scanned between checks for cancellation.
-const PIECE: u64 = 500;
+const SCAN_BATCH_ROWS: u64 = 500;
 
-type Out<'t, 'a> = &'t mut Turn<'a, Process>;
+type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl Shard {
-    pub(super) fn boot((early, stops): (bool, bool), shelf: Option<&Shelf>, watch: Watch) -> Self {
-        let mut shelf = shelf.cloned().unwrap_or_default();
-        shelf.store.watch = watch;
-        Self { shelf, early, stops, reads: Vec::new() }
+    pub(super) fn boot(
+        (early_ack, cancellable): (bool, bool),
+        state: Option<&ShardState>,
+        budget: BudgetRef,
+    ) -> Self {
+        let mut state = state.cloned().unwrap_or_default();
+        state.store.budget = budget;
+        Self { state, early_ack, cancellable, reads: Vec::new() }
     }
 
     #[must_use]
-    pub fn store(&self) -> &Store {
-        &self.shelf.store
+    pub fn store(&self) -> &ShardStore {
+        &self.state.store
     }
 
     #[must_use]
-    pub fn reading(&self) -> usize {
+    pub fn pending_reads(&self) -> usize {
         self.reads.len()
     }
 
-    pub(super) fn ask(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
-        match (&*asked.wanted, asked.change) {
-            (Wanted::Within(..), Some(_)) => self.write(from, asked, turn),
-            (Wanted::Prepare(..) | Wanted::Commit(..), _) => self.end(from, asked, turn),
-            (_, Some(number)) => self.change(from, (asked, number), turn),
-            (_, None) => self.read(from, asked, turn),
+    pub(super) fn on_request(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
+        match (&*request.payload, request.write_seq) {
+            (ShardRequest::InTransaction(..), Some(_)) => self.write_in_txn(from, request, ctx),
+            (ShardRequest::Prepare(..) | ShardRequest::Commit(..), _) => {
+                self.prepare_or_commit(from, request, ctx)
+            }
+            (_, Some(seq)) => self.write_once(from, (request, seq), ctx),
+            (_, None) => self.read(from, request, ctx),
         }
     }
 
     /// Buffers a transactional write in memory until prepare.
-    fn write(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
-        let (answer, work) = self.shelf.store.measured(&asked.wanted);
-        let (place, answer) = (asked.place, Rc::new(answer));
-        turn.send(from, Message::Tell(Rc::new(Told { place, answer, work })));
+    fn write_in_txn(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
+        let (answer, rows_scanned) = self.state.store.handle_metered(&request.payload);
+        let (request_id, answer) = (request.request_id, Rc::new(answer));
+        ctx.send(
+            from,
+            Message::Response(Rc::new(ResponseEnvelope { request_id, answer, rows_scanned })),
+        );
     }
 
     /// Responds once the record is durable. Idempotent.
-    fn end(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
-        let (answer, work) = self.shelf.store.measured(&asked.wanted);
-        let is_done = matches!(answer, Answer::Done);
-        let (place, answer) = (asked.place, Rc::new(answer));
-        let told = Message::Tell(Rc::new(Told { place, answer, work }));
-        if self.early {
-            turn.send(from, told.clone());
+    fn prepare_or_commit(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
+        let (answer, rows_scanned) = self.state.store.handle_metered(&request.payload);
+        let is_done = matches!(answer, ShardResponse::Done);
+        let (request_id, answer) = (request.request_id, Rc::new(answer));
+        let response =
+            Message::Response(Rc::new(ResponseEnvelope { request_id, answer, rows_scanned }));
+        if self.early_ack {
+            ctx.send(from, response.clone());
         }
-        match &*asked.wanted {
-            Wanted::Prepare(number, _) if is_done => {
-                if let Some(open) = self.shelf.store.promised(*number) {
-                    turn.save(Kept::Promise(Box::new(open)));
+        match &*request.payload {
+            ShardRequest::Prepare(txn_id, _) if is_done => {
+                if let Some(prepared) = self.state.store.prepared_txn(*txn_id) {
+                    ctx.persist(SqlWalRecord::Prepare(Box::new(prepared)));
                 }
             }
-            Wanted::Commit(..) => turn.save(Kept::Commit(asked.wanted.clone())),
+            ShardRequest::Commit(..) => ctx.persist(SqlWalRecord::Commit(request.payload.clone())),
             _ => {}
         }
-        if !self.early {
-            turn.send(from, told);
+        if !self.early_ack {
+            ctx.send(from, response);
         }
     }
 
     /// Applies a non-transactional write. A duplicate is only acknowledged again.
-    fn change(&mut self, from: NodeId, (asked, number): (&Asked, u64), turn: Out<'_, '_>) {
-        let (last, _) = self.shelf.last;
-        if number < last {
+    fn write_once(
+        &mut self,
+        from: NodeId,
+        (request, seq): (&RequestEnvelope, u64),
+        ctx: Ctx<'_, '_>,
+    ) {
+        let (last_seq, _) = self.state.last_write;
+        if seq < last_seq {
             return;
         }
-        let is_new = number > last;
-        let work = if is_new { self.shelf.change(number, &asked.wanted) } else { 0 };
-        let answer = self.shelf.last.1.clone();
-        let told = Message::Tell(Rc::new(Told { place: asked.place, answer, work }));
-        if self.early {
-            turn.send(from, told.clone());
+        let is_new = seq > last_seq;
+        let rows_scanned = if is_new { self.state.apply_write(seq, &request.payload) } else { 0 };
+        let answer = self.state.last_write.1.clone();
+        let response = Message::Response(Rc::new(ResponseEnvelope {
+            request_id: request.request_id,
+            answer,
+            rows_scanned,
+        }));
+        if self.early_ack {
+            ctx.send(from, response.clone());
         }
         if is_new {
-            turn.save(Kept::Change(number, asked.wanted.clone(), self.shelf.store.watch));
+            ctx.persist(SqlWalRecord::Write(seq, request.payload.clone(), self.state.store.budget));
         } else {
-            turn.fence();
+            ctx.fence();
         }
-        if !self.early {
-            turn.send(from, told);
+        if !self.early_ack {
+            ctx.send(from, response);
         }
     }
 
     /// Computes the response immediately, but delays it by the simulated scan time.
-    fn read(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
-        let place = asked.place;
-        if self.reads.iter().any(|(_, told, _)| told.place == place) {
+    fn read(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
+        let request_id = request.request_id;
+        if self.reads.iter().any(|(_, response, _)| response.request_id == request_id) {
             // Retransmission of a read that is still in progress.
             return;
         }
-        let (answer, work) = self.shelf.store.measured(&asked.wanted);
-        self.reads.push((from, Rc::new(Told { place, answer: Rc::new(answer), work }), work));
-        self.go_on(self.reads.len() - 1, turn);
+        let (answer, rows_scanned) = self.state.store.handle_metered(&request.payload);
+        self.reads.push((
+            from,
+            Rc::new(ResponseEnvelope { request_id, answer: Rc::new(answer), rows_scanned }),
+            rows_scanned,
+        ));
+        self.scan_next_batch(self.reads.len() - 1, ctx);
     }
 
-    fn go_on(&mut self, at: usize, turn: Out<'_, '_>) {
-        let (_, told, left) = &mut self.reads[at];
-        let rows = if self.stops { PIECE.min(*left) } else { *left };
-        *left -= rows;
-        turn.send(turn.id, Message::Read(Work { place: told.place, rows }));
+    fn scan_next_batch(&mut self, index: usize, ctx: Ctx<'_, '_>) {
+        let (_, response, remaining) = &mut self.reads[index];
+        let rows = if self.cancellable { SCAN_BATCH_ROWS.min(*remaining) } else { *remaining };
+        *remaining -= rows;
+        ctx.send(ctx.id, Message::Scan(ScanBatch { request_id: response.request_id, rows }));
     }
 
-    pub(super) fn stop(&mut self, place: Place) {
-        self.reads.retain(|(_, told, _)| told.place != place);
+    pub(super) fn cancel(&mut self, request_id: ShardRequestId) {
+        self.reads.retain(|(_, response, _)| response.request_id != request_id);
     }
 
-    pub(super) fn done(&mut self, place: Place, turn: Out<'_, '_>) {
-        if let Some(at) = self.reads.iter().position(|(_, told, _)| told.place == place) {
-            if self.reads[at].2 > 0 {
-                return self.go_on(at, turn);
+    pub(super) fn on_batch_scanned(&mut self, request_id: ShardRequestId, ctx: Ctx<'_, '_>) {
+        if let Some(index) =
+            self.reads.iter().position(|(_, response, _)| response.request_id == request_id)
+        {
+            if self.reads[index].2 > 0 {
+                return self.scan_next_batch(index, ctx);
             }
-            let (to, told, _) = self.reads.remove(at);
-            turn.send(to, Message::Tell(told));
+            let (to, response, _) = self.reads.remove(index);
+            ctx.send(to, Message::Response(response));
         }
     }
 }

@@ -4,16 +4,16 @@
 //! they stay in the session and are fetched a window at a time.
 
 use crate::Process;
-use crate::fact::{self, SqlFact};
-use crate::measure::Ended;
-use crate::rehearse::rehearse;
-use crate::show::{self, Fate, StatementFact};
+use crate::dry_run::run_on_copy;
+use crate::fact::{self, SqlClusterView};
+use crate::metrics::CompletedStatement;
+use crate::statement_view::{self, CompletionStatus, StatementView};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::ops::Range;
 use serde::Serialize;
-use shardlab_base::{Patience, Span, Time};
-use shardlab_runtime::lab::View;
+use shardlab_base::{Duration, ExecutionBudget, Time};
+use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
 
 /// An entry in the list of completed statements.
@@ -26,9 +26,9 @@ pub struct StatementSummary {
     /// SQL text.
     pub text: String,
     /// Whether the statement succeeded.
-    pub fate: Fate,
+    pub status: CompletionStatus,
     /// Time from submission to completion.
-    pub latency: Span,
+    pub latency: Duration,
 }
 
 /// A query execution that the selected one can be compared with.
@@ -60,11 +60,11 @@ pub struct CostComparison {
 }
 
 impl CostComparison {
-    fn new([before, after]: [&Ended; 2]) -> Self {
+    fn new([before, after]: [&CompletedStatement; 2]) -> Self {
         Self {
             text: after.outcome.text.to_string(),
-            before: before.figures(),
-            after: after.figures(),
+            before: before.cost_summary(),
+            after: after.cost_summary(),
         }
     }
 }
@@ -80,27 +80,28 @@ pub struct SchemaChange {
 
 /// The current nodes, tables and open transactions of a cluster.
 #[must_use]
-pub fn cluster(session: &Session, cluster: usize) -> Option<SqlFact> {
-    fact::sql(session.cluster_view::<Process>(cluster)?)
+pub fn cluster(session: &Session, cluster: usize) -> Option<SqlClusterView> {
+    fact::cluster_view(session.cluster_view::<Process>(cluster)?)
 }
 
 /// The recently completed statements of a cluster, oldest first.
 #[must_use]
 pub fn statements(session: &Session, cluster: usize) -> Vec<StatementSummary> {
-    let summarize = |Ended { seq, outcome, .. }: &Ended| StatementSummary {
-        seq: *seq,
-        client: outcome.person.to_string(),
-        text: outcome.text.to_string(),
-        fate: Fate::of(&outcome.came),
-        latency: outcome.took,
-    };
+    let summarize =
+        |CompletedStatement { seq, outcome, .. }: &CompletedStatement| StatementSummary {
+            seq: *seq,
+            client: outcome.client.to_string(),
+            text: outcome.text.to_string(),
+            status: CompletionStatus::from_result(&outcome.result),
+            latency: outcome.latency,
+        };
     history(session, cluster).iter().map(summarize).collect()
 }
 
 /// The outcome, plan and per-shard costs of a statement, without its rows.
 #[must_use]
-pub fn statement(session: &Session, seq: u32) -> Option<StatementFact> {
-    find(session, seq).map(StatementFact::of)
+pub fn statement(session: &Session, seq: u32) -> Option<StatementView> {
+    find(session, seq).map(StatementView::new)
 }
 
 /// The formatted cells of the result rows in `window`, which may extend past the last row.
@@ -113,13 +114,13 @@ pub fn result_rows(session: &Session, seq: u32, window: Range<usize>) -> Vec<Vec
 /// The complete result of a statement as CSV.
 #[must_use]
 pub fn result_csv(session: &Session, seq: u32) -> Option<String> {
-    find(session, seq).map(Ended::csv)
+    find(session, seq).map(CompletedStatement::csv)
 }
 
 /// The distinct read-only queries that a cluster ran recently.
 #[must_use]
 pub fn recent_queries(session: &Session, cluster: usize) -> Vec<String> {
-    let queries = show::queries(history(session, cluster));
+    let queries = statement_view::latest_queries(history(session, cluster));
     queries.iter().map(|query| query.outcome.text.to_string()).collect()
 }
 
@@ -134,8 +135,8 @@ pub fn baselines(session: &Session, seq: u32) -> Vec<Baseline> {
         others.map(move |other| Baseline {
             seq: other.seq,
             at: other.at,
-            cluster: view.site.name().into(),
-            client: other.outcome.person.to_string(),
+            cluster: view.cluster.name().into(),
+            client: other.outcome.client.to_string(),
             text: other.outcome.text.to_string(),
             plan_changed: other.seq < seq
                 && other.outcome.text == selected.outcome.text
@@ -155,15 +156,18 @@ pub fn compare_costs(session: &Session, before: u32, after: u32) -> Option<CostC
 #[must_use]
 pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> {
     let history = history(session, cluster);
-    let changed_at = show::around_change(history)?.0.seq;
+    let changed_at = statement_view::queries_around_ddl(history)?.0.seq;
     // Keep only the first execution after the change: later ones may meet unrelated faults.
-    let mut kept: Vec<Ended> = Vec::new();
+    let mut relevant: Vec<CompletedStatement> = Vec::new();
     for statement in history {
-        if !kept.iter().any(|it| it.seq > changed_at && it.outcome.text == statement.outcome.text) {
-            kept.push(statement.clone());
+        if !relevant
+            .iter()
+            .any(|it| it.seq > changed_at && it.outcome.text == statement.outcome.text)
+        {
+            relevant.push(statement.clone());
         }
     }
-    let (change, pairs) = show::around_change(&kept)?;
+    let (change, pairs) = statement_view::queries_around_ddl(&relevant)?;
     Some(SchemaChange {
         text: change.outcome.text.to_string(),
         queries: pairs.into_iter().map(CostComparison::new).collect(),
@@ -176,23 +180,23 @@ pub fn dry_run(
     session: &Session,
     client: &str,
     sql: &str,
-    budget: &'static Patience,
+    budget: &'static ExecutionBudget,
 ) -> Option<String> {
     let mut error = None;
     for view in session.views::<Process>() {
-        error = rehearse(view, (client, sql), budget).and_then(Result::err);
+        error = run_on_copy(view, (client, sql), budget).and_then(Result::err);
     }
-    error.map(|error| error.shown(sql))
+    error.map(|error| error.render(sql))
 }
 
-fn completed(view: View<'_, Process>) -> &[Ended] {
-    view.counts().map_or(&[], |measures| &measures.ended)
+fn completed(view: LabView<'_, Process>) -> &[CompletedStatement] {
+    view.lab_metrics().map_or(&[], |metrics| &metrics.completed)
 }
 
-fn history(session: &Session, cluster: usize) -> &[Ended] {
+fn history(session: &Session, cluster: usize) -> &[CompletedStatement] {
     session.cluster_view(cluster).map_or(&[], completed)
 }
 
-fn find(session: &Session, seq: u32) -> Option<&Ended> {
+fn find(session: &Session, seq: u32) -> Option<&CompletedStatement> {
     session.views::<Process>().flat_map(completed).find(|statement| statement.seq == seq)
 }

@@ -1,6 +1,6 @@
 //! Planted storage engine bugs that scenarios enable to exercise the invariant checkers.
 
-use shardlab_storage::disk::Mistakes;
+use shardlab_storage::disk::StorageBugs;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
@@ -56,15 +56,15 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
 ];
 
 #[must_use]
-pub fn mistakes(bugs: &[Bug]) -> Mistakes {
+pub fn engine_flags(bugs: &[Bug]) -> StorageBugs {
     let has = |bug| bugs.contains(&bug);
-    Mistakes {
+    StorageBugs {
         early_ack: has(Bug::AckBeforeSync),
-        blind_filter: has(Bug::BlindFilter),
-        early_drop: has(Bug::EarlyDrop),
+        filter_omits_tombstones: has(Bug::BlindFilter),
+        early_tombstone_drop: has(Bug::EarlyDrop),
         early_manifest: has(Bug::EarlyManifest),
         no_journal: has(Bug::NoJournal),
-        early_cut: has(Bug::EarlyCut),
-        early_collect: has(Bug::EarlyCollect),
+        early_wal_truncation: has(Bug::EarlyCut),
+        early_gc: has(Bug::EarlyCollect),
     }
 }

@@ -1,78 +1,78 @@
 //! Builds a single-node storage engine and its workers from a scenario.
 
 use super::bugs::{self, Bug};
-use super::machine::Config;
-use super::{Process, Spec, spec, words};
+use super::machine::EngineNodeConfig;
+use super::{Process, Spec, keywords, spec};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_base::text::{Chapter, Entry};
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::Deeds;
-use shardlab_runtime::lab::setup::{Builder, Head, NoOrder, NoWay, Setup};
+use shardlab_runtime::lab::ScenarioActivity;
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
 #[derive(Clone, Copy, Debug)]
-pub struct Machine(NodeId);
+pub struct EngineNode(NodeId);
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: words::STATEMENTS,
-    options: words::OPTIONS,
-    invariants: words::LAWS,
-    duration_metrics: words::TIMES,
-    events: words::EVENTS,
-    examples: words::EXAMPLES,
-    metrics: words::METRICS,
-    suggested_expectation: words::CLAIM,
+    statements: keywords::STATEMENTS,
+    options: keywords::OPTIONS,
+    invariants: keywords::INVARIANTS,
+    duration_metrics: keywords::DURATION_METRICS,
+    events: keywords::EVENTS,
+    examples: keywords::EXAMPLES,
+    metrics: keywords::METRICS,
+    suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     plural: "engines",
     max_clusters: 16,
     holds_keys: false,
     has_clients: false,
-    grows: false,
+    supports_join: false,
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
-    fn is_busy(&self) -> bool {
+    fn has_builtin_workload(&self) -> bool {
         true
     }
 
-    fn counts(&self, word: &str) -> bool {
-        words::OF_CLIENTS.contains(&word)
+    fn reports_client_metric(&self, keyword: &str) -> bool {
+        keywords::CLIENT_METRICS.contains(&keyword)
     }
 
-    fn word(&self, _: &Head) -> &'static str {
+    fn keyword(&self, _: &CommonConfig) -> &'static str {
         "engine"
     }
 
-    fn bears(&self, _: &Head) -> Option<u32> {
+    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
     }
 
-    fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
+    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         false
     }
 }
 
 impl Setup for Spec {
-    type Built = Machine;
+    type Built = EngineNode;
     type Process = Process;
-    type Way = NoWay;
-    type Own = NoOrder;
+    type Mode = NoMode;
+    type Command = NoCommand;
 
-    fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
-        let mut spec = Self::read(reader)?;
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+        let mut spec = Self::parse(reader)?;
         while reader.accept(",") {
-            spec.option(reader)?;
+            spec.parse_option(reader)?;
         }
         // The strategy is unused: this lab places no keys.
-        Ok((spec, Head { nodes: 1, ..Head::of(Strategy::Directory) }))
+        Ok((spec, CommonConfig { nodes: 1, ..CommonConfig::new(Strategy::Directory) }))
     }
 
-    fn next(behind: &[&str]) -> Vec<Entry> {
-        match behind {
+    fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
+        match preceding {
             [] => spec::KINDS.to_vec(),
             [name] if name.ends_with(':') => spec::KINDS.to_vec(),
             [.., "lsm"] => spec::COMPACTIONS.to_vec(),
@@ -80,27 +80,32 @@ impl Setup for Spec {
         }
     }
 
-    fn chapters() -> Vec<Chapter> {
+    fn chapters() -> Vec<ReferenceSection> {
         Vec::from([
-            Chapter::new("Kinds of storage engines", spec::KINDS, |(word, _)| {
-                format!("engine a: {word}, 10000 keys, reads 50%")
+            ReferenceSection::new("Kinds of storage engines", spec::KINDS, |(keyword, _)| {
+                format!("engine a: {keyword}, 10000 keys, reads 50%")
             }),
-            Chapter::new("How an LSM merges its runs", spec::COMPACTIONS, |(word, _)| {
-                format!("engine a: lsm {word}, 10000 keys, reads 50%")
-            }),
+            ReferenceSection::new(
+                "How an LSM merges its runs",
+                spec::COMPACTIONS,
+                |(keyword, _)| format!("engine a: lsm {keyword}, 10000 keys, reads 50%"),
+            ),
         ])
     }
 
-    fn build(&self, builder: &mut Builder<'_, Process>) -> Machine {
-        let node = builder.enroll("n1", Role::Storage);
-        let own: Vec<Bug> = builder.bugs().collect();
-        let config =
-            Config { engine: self.engine, mistakes: bugs::mistakes(&own), load: self.load };
+    fn build(&self, builder: &mut Builder<'_, Process>) -> EngineNode {
+        let node = builder.register_node("n1", Role::Storage);
+        let enabled_bugs: Vec<Bug> = builder.bugs().collect();
+        let config = EngineNodeConfig {
+            engine: self.engine,
+            bugs: bugs::engine_flags(&enabled_bugs),
+            workload: self.workload,
+        };
         builder.install(node, Rc::new(config));
-        Machine(node)
+        EngineNode(node)
     }
 
-    fn desk(built: &Machine) -> NodeId {
+    fn coordinator(built: &EngineNode) -> NodeId {
         built.0
     }
 }

@@ -1,8 +1,8 @@
 //! UI views of a storage engine's structure and amplification.
 
 use super::Process;
-use super::formula::{self, Expected};
-use super::machine::{Config, Held};
+use super::amplification::{self, ExpectedAmplification};
+use super::machine::{EngineDisk, EngineNodeConfig};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -10,18 +10,18 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeTable, Time};
-use shardlab_runtime::lab::{Measure, View};
-use shardlab_storage::disk::btree::page::Kind;
-use shardlab_storage::disk::files::{Block, PAGES, Place};
-use shardlab_storage::disk::{Btree, Engine, Files, Lsm};
+use shardlab_runtime::lab::{LabView, MetricsCollector};
+use shardlab_storage::disk::btree::page::PageKind;
+use shardlab_storage::disk::files::{Block, BlockAddr, PAGE_FILE};
+use shardlab_storage::disk::{Btree, DiskEngine, Files, Lsm};
 
 fn bytes(count: u64) -> String {
-    Number::bytes(count).shown()
+    Number::bytes(count).format()
 }
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let (workers, waiting) = process.workers();
     let line = |label: &str, value: String| (String::from(label), value);
     let mut rows = Vec::from([
@@ -29,11 +29,11 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
         line("On the disk", bytes(process.files().bytes())),
     ]);
     match process.engine() {
-        Engine::Lsm(lsm) => {
+        DiskEngine::Lsm(lsm) => {
             rows.push(line("Memtable", bytes(lsm.memtables().0.bytes)));
             rows.push(line("Levels", lsm.levels().runs.len().to_string()));
         }
-        Engine::Btree(tree) => {
+        DiskEngine::Btree(tree) => {
             rows.push(line("Pages", tree.extent().1.to_string()));
             rows.push(line("Changed pages", tree.pool().dirty.to_string()));
         }
@@ -42,51 +42,51 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
 }
 
 #[must_use]
-pub fn on_disk(_: &Rc<Config>, held: &Held) -> Option<String> {
-    Some(bytes(held.files.bytes()))
+pub fn describe_disk(_: &Rc<EngineNodeConfig>, disk: &EngineDisk) -> Option<String> {
+    Some(bytes(disk.files.bytes()))
 }
 
-pub type Share = (u64, u64);
+pub type PartOfTotal = (u64, u64);
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct EngineFact {
+pub struct EngineView {
     pub name: String,
     pub kind: &'static str,
     pub is_up: bool,
     /// `None` while the node is down.
-    pub shape: Option<Shape>,
+    pub layout: Option<EngineLayout>,
     /// Logged since the last flush or checkpoint began.
-    pub log: u64,
+    pub wal_bytes: u64,
     /// Workers blocked by a write stall.
     pub stalled: usize,
     /// With MVCC: the number of versions, and the GC watermark's lag in writes.
     pub versions: Option<(u64, u32)>,
     /// Write, read and space amplification.
     pub measured: [Option<Number>; 3],
-    pub expected: Option<Expected>,
+    pub expected: Option<ExpectedAmplification>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub enum Shape {
-    Lsm(LsmFact),
-    Btree(BtreeFact),
+pub enum EngineLayout {
+    Lsm(LsmView),
+    Btree(BtreeView),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct LsmFact {
+pub struct LsmView {
     /// Bytes used and capacity.
-    pub memtable: Share,
+    pub memtable: PartOfTotal,
     /// Progress of flushing the immutable memtable.
-    pub flush: Option<Share>,
-    pub levels: Vec<LevelFact>,
+    pub flush: Option<PartOfTotal>,
+    pub levels: Vec<LsmLevelView>,
     /// Source level and progress of the running compaction.
-    pub merge: Option<(usize, Share)>,
+    pub compaction: Option<(usize, PartOfTotal)>,
     /// Bytes used and capacity.
-    pub cache: Share,
+    pub cache: PartOfTotal,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct LevelFact {
+pub struct LsmLevelView {
     /// Sorted runs, newest first. Per table: its size in bytes and whether it is being compacted.
     pub runs: Vec<Vec<(u64, bool)>>,
     /// Current size and target size, if any.
@@ -102,40 +102,40 @@ pub enum PageState {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct BtreeFact {
+pub struct BtreeView {
     /// Pages by level from the root, in key order, with their fill factor in thousandths.
     pub levels: Vec<Vec<(u32, PageState)>>,
     /// Cached pages and capacity.
-    pub cache: Share,
+    pub cache: PartOfTotal,
     /// Completed and total steps of the running checkpoint.
-    pub checkpoint: Option<Share>,
+    pub checkpoint: Option<PartOfTotal>,
 }
 
-fn lsm(tree: &Lsm) -> LsmFact {
+fn lsm(tree: &Lsm) -> LsmView {
     let (memtable, _) = tree.memtables();
-    let (setting, merging) = (tree.setting(), tree.merging());
-    let inputs = merging.map(|(pick, ..)| &pick.inputs);
-    let is_merged = |file: u32| inputs.is_some_and(|all| all.iter().any(|it| it.file == file));
+    let (config, merging) = (tree.config(), tree.compaction_progress());
+    let inputs = merging.map(|(plan, ..)| &plan.inputs);
+    let is_compacting = |file: u32| inputs.is_some_and(|all| all.iter().any(|it| it.file == file));
     let levels = tree.levels().runs.iter().enumerate().map(|(at, runs)| {
-        let tables = |run: &shardlab_storage::disk::lsm::levels::Run| {
-            run.iter().map(|table| (table.bytes, is_merged(table.file))).collect()
+        let tables = |run: &shardlab_storage::disk::lsm::levels::SortedRun| {
+            run.iter().map(|table| (table.bytes, is_compacting(table.file))).collect()
         };
-        let bound = setting.bound(at);
-        LevelFact {
+        let bound = config.level_capacity(at);
+        LsmLevelView {
             runs: runs.iter().map(tables).collect(),
             bytes: (tree.levels().bytes(at), bound),
         }
     });
-    LsmFact {
-        memtable: (memtable.bytes, setting.memtable),
-        flush: tree.flushing(),
+    LsmView {
+        memtable: (memtable.bytes, config.memtable),
+        flush: tree.flush_progress(),
         levels: levels.collect(),
-        merge: merging.map(|(pick, done, all)| (pick.from, (done, all))),
-        cache: (tree.cached(), setting.cache),
+        compaction: merging.map(|(plan, done, all)| (plan.from, (done, all))),
+        cache: (tree.cached_bytes(), config.cache),
     }
 }
 
-fn btree(tree: &Btree, files: &Files) -> BtreeFact {
+fn btree(tree: &Btree, files: &Files) -> BtreeView {
     let pool = tree.pool();
     let mut levels = Vec::new();
     let mut row = Vec::from([tree.extent().0]);
@@ -145,14 +145,14 @@ fn btree(tree: &Btree, files: &Files) -> BtreeFact {
             let (page, state) = match pool.peek(*id) {
                 Some((page, true)) => (page, PageState::Dirty),
                 Some((page, false)) => (page, PageState::Cached),
-                None => match files.block(Place { file: PAGES, block: *id }) {
+                None => match files.block(BlockAddr { file: PAGE_FILE, block: *id }) {
                     Some(Block::Page(page)) => (&**page, PageState::Cold),
                     _ => continue,
                 },
             };
-            let fill = page.used() * 1_000 / u64::from(page.room.max(1));
+            let fill = page.used_bytes() * 1_000 / u64::from(page.size.max(1));
             level.push((fill.min(1_000) as u32, state));
-            if let Kind::Inner(children) = &page.kind {
+            if let PageKind::Inner(children) = &page.kind {
                 below.extend(children.iter().map(|(_, id)| *id));
             }
         }
@@ -160,40 +160,45 @@ fn btree(tree: &Btree, files: &Files) -> BtreeFact {
         // Limit the depth, because corrupt pages may form a cycle.
         row = if levels.len() < 16 { below } else { Vec::new() };
     }
-    let all = tree.checkpoint().map(|it| (u64::from(it.all - it.left()), u64::from(it.all)));
-    let cache = (pool.len() as u64, pool.room() as u64);
-    BtreeFact { levels, cache, checkpoint: all }
+    let all = tree
+        .checkpoint()
+        .map(|it| (u64::from(it.total_steps - it.remaining_steps()), u64::from(it.total_steps)));
+    let cache = (pool.len() as u64, pool.capacity() as u64);
+    BtreeView { levels, cache, checkpoint: all }
 }
 
 #[must_use]
-pub fn engine(view: View<'_, Process>) -> Option<EngineFact> {
+pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
     let spec = view.spec.kind.get::<Process>()?;
-    let node = view.site.nodes().next()?;
-    let (process, counts) = (view.site.machine(node), view.counts()?);
-    let (shape, log, stalled) = match process.map(|it| (it.engine(), it.files())) {
-        Some((Engine::Lsm(it), _)) => (Some(Shape::Lsm(lsm(it))), it.log_bytes(), it.stalled()),
-        Some((Engine::Btree(it), files)) => {
-            (Some(Shape::Btree(btree(it, files))), it.log_bytes(), it.stalled())
+    let node = view.cluster.nodes().next()?;
+    let (process, metrics) = (view.cluster.machine(node), view.lab_metrics()?);
+    let (layout, wal_bytes, stalled) = match process.map(|it| (it.engine(), it.files())) {
+        Some((DiskEngine::Lsm(it), _)) => {
+            (Some(EngineLayout::Lsm(lsm(it))), it.log_bytes(), it.stalled())
+        }
+        Some((DiskEngine::Btree(it), files)) => {
+            (Some(EngineLayout::Btree(btree(it, files))), it.log_bytes(), it.stalled())
         }
         None => (None, 0, 0),
     };
-    let words = ["write-amplification", "read-amplification", "space-amplification"];
-    let each = core::iter::once(counts);
-    let entry = u64::from(spec.load.value) + u64::from(shardlab_storage::disk::entry::KEY_BYTES);
-    Some(EngineFact {
+    let metric_names = ["write-amplification", "read-amplification", "space-amplification"];
+    let clusters = core::iter::once(metrics);
+    let entry_bytes =
+        u64::from(spec.workload.value_bytes) + u64::from(shardlab_storage::disk::entry::KEY_BYTES);
+    Some(EngineView {
         name: view.spec.name.clone(),
         kind: spec.title(),
         is_up: process.is_some(),
-        shape,
-        log,
+        layout,
+        wal_bytes,
         stalled,
         versions: process
             .and_then(Process::mvcc)
             .map(|it| (it.versions(), it.now() - it.watermark())),
-        measured: words.map(|word| Measure::number(word, &each, Time::ZERO)),
+        measured: metric_names.map(|name| MetricsCollector::aggregate(name, &clusters, Time::ZERO)),
         // The formulas do not model multiple versions.
         expected: process
-            .filter(|_| !spec.load.mvcc)
-            .map(|it| formula::expected(it.engine(), &spec.engine, entry)),
+            .filter(|_| !spec.workload.mvcc)
+            .map(|it| amplification::expected(it.engine(), &spec.engine, entry_bytes)),
     })
 }

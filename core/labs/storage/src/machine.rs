@@ -1,69 +1,69 @@
 //! The lab's `Machine`: an embedded storage engine, its disk and its workers.
 
-use super::load::Load;
-use super::message::{Did, Note, Opened, Timer, Versions};
+use super::message::{CompletedStorageOp, EngineEvent, MvccInfo, RecoveryReport, Timer};
+use super::workload::EngineWorkload;
 use super::{Message, Request};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::machine::{Input, Machine, Turn};
-use shardlab_base::{Rng, Span, Time};
-use shardlab_runtime::client::workload::Keys;
-use shardlab_runtime::client::{Noted, Reply};
+use shardlab_base::machine::{Context, Input, Machine};
+use shardlab_base::{Duration, Rng, Time};
+use shardlab_runtime::client::workload::KeyGenerator;
+use shardlab_runtime::client::{NodeEvent, Reply};
 use shardlab_storage::disk::engine::contents;
-use shardlab_storage::disk::files::{Change, Files, Read, stretches};
-use shardlab_storage::disk::{Engine, Mistakes, Op, Out, Setting};
+use shardlab_storage::disk::files::{BlockRead, FileChange, Files, count_seeks};
+use shardlab_storage::disk::{DiskEngine, EngineConfig, EngineOutput, StorageBugs, StorageOp};
 use shardlab_storage::mvcc::{Mvcc, Timestamp};
 
 #[derive(Clone, Debug)]
-pub struct Config {
-    pub engine: Setting,
-    pub mistakes: Mistakes,
-    pub load: Load,
+pub struct EngineNodeConfig {
+    pub engine: EngineConfig,
+    pub bugs: StorageBugs,
+    pub workload: EngineWorkload,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Held {
+pub struct EngineDisk {
     pub files: Files,
     /// Also set after a wipe, so that the next boot counts as a recovery.
-    pub ran: bool,
+    pub has_run: bool,
 }
 
 #[derive(Clone, Debug)]
-pub struct Batch(Vec<Change>);
+pub struct WriteBatch(Vec<FileChange>);
 
 /// A worker's current operation and its start time.
-type Open = Option<(Op, Time)>;
+type InFlightOp = Option<(StorageOp, Time)>;
 
 #[derive(Clone, Debug)]
 pub struct Process {
-    config: Rc<Config>,
-    engine: Engine,
+    config: Rc<EngineNodeConfig>,
+    engine: DiskEngine,
     mvcc: Option<Box<Mvcc>>,
     /// The open snapshot, read by the last worker.
     snapshot: Option<Timestamp>,
     /// The files including writes that are not durable yet.
     files: Files,
-    keys: Keys,
-    workers: Vec<Open>,
-    reads: Vec<Read>,
-    begun: u64,
-    added: u32,
+    keys: KeyGenerator,
+    workers: Vec<InFlightOp>,
+    pending_reads: Vec<BlockRead>,
+    started_ops: u64,
+    inserted_keys: u32,
     /// Each worker's pending write of a read-modify-write.
-    planned: Vec<Option<Op>>,
+    follow_up: Vec<Option<StorageOp>>,
     /// Write completions already delivered to the engine.
-    landed: u32,
+    completed_writes: u32,
     /// Bytes written and read since the last operation completed.
-    moved: (u64, u64),
+    unreported_io: (u64, u64),
 }
 
-type Says<'t, 'a> = &'t mut Turn<'a, Process>;
+type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
-const START: u64 = 200;
+const START_JITTER_MICROS: u64 = 200;
 
 impl Process {
     #[must_use]
-    pub fn engine(&self) -> &Engine {
+    pub fn engine(&self) -> &DiskEngine {
         &self.engine
     }
 
@@ -83,212 +83,236 @@ impl Process {
         (self.workers.len(), self.workers.iter().flatten().count())
     }
 
-    fn begin(&mut self, worker: u32, turn: Says<'_, '_>) {
-        let Some(planned) = self.planned.get_mut(worker as usize) else {
-            return self.read_snapshot(worker, turn);
+    fn start_next_op(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
+        let Some(follow_up) = self.follow_up.get_mut(worker as usize) else {
+            return self.step_snapshot_reader(worker, ctx);
         };
         let op;
-        (op, *planned) = match *planned {
+        (op, *follow_up) = match *follow_up {
             Some(op) => (op, None),
-            None => self.config.load.next(&self.keys, self.begun, &mut self.added, turn.rng),
+            None => self.config.workload.next_op(
+                &self.keys,
+                self.started_ops,
+                &mut self.inserted_keys,
+                ctx.rng,
+            ),
         };
-        self.begun += 1;
-        self.ask(worker, op, None, turn);
+        self.started_ops += 1;
+        self.submit(worker, op, None, ctx);
     }
 
     /// Opens the snapshot at its start time, scans random ranges and releases it at the end.
-    fn read_snapshot(&mut self, worker: u32, turn: Says<'_, '_>) {
-        let Load { snapshot, keys, scan, .. } = self.config.load;
+    fn step_snapshot_reader(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
+        let EngineWorkload { snapshot, keys, scan_length: scan, .. } = self.config.workload;
         let (Some(mvcc), Some((from, until))) = (&mut self.mvcc, snapshot) else { return };
-        if turn.now < from {
-            turn.arm(Timer::Next(worker), from.since(turn.now));
-        } else if turn.now < until {
+        if ctx.now < from {
+            ctx.set_timer(Timer::NextOp(worker), from.since(ctx.now));
+        } else if ctx.now < until {
             if self.snapshot.is_none() {
                 self.snapshot = Some(mvcc.snapshot());
-                turn.note(Note::Snapshot(self.snapshot));
+                ctx.trace(EngineEvent::Snapshot(self.snapshot));
             }
-            self.ask(worker, Op::Scan(turn.rng.below(keys.into()), scan), self.snapshot, turn);
+            self.submit(
+                worker,
+                StorageOp::Scan(ctx.rng.below(keys.into()), scan),
+                self.snapshot,
+                ctx,
+            );
         } else if let Some(snapshot) = self.snapshot.take() {
-            turn.note(Note::Snapshot(None));
+            ctx.trace(EngineEvent::Snapshot(None));
             let out = mvcc.release(&mut self.engine, snapshot);
-            self.take(out, turn);
+            self.apply_output(out, ctx);
         }
     }
 
-    fn ask(&mut self, worker: u32, op: Op, at: Option<Timestamp>, turn: Says<'_, '_>) {
-        let Some(open) = self.workers.get_mut(worker as usize) else { return };
-        *open = Some((op, turn.now));
-        let mut out = Out::default();
-        match self.mvcc.as_mut().map(|mvcc| mvcc.ask(&mut self.engine, worker, op, at)) {
-            Some(Ok(said)) => out = said,
+    fn submit(&mut self, worker: u32, op: StorageOp, read_ts: Option<Timestamp>, ctx: Ctx<'_, '_>) {
+        let Some(in_flight) = self.workers.get_mut(worker as usize) else { return };
+        *in_flight = Some((op, ctx.now));
+        let mut out = EngineOutput::default();
+        match self.mvcc.as_mut().map(|mvcc| mvcc.submit(&mut self.engine, worker, op, read_ts)) {
+            Some(Ok(output)) => out = output,
             // The key or timestamp space is exhausted.
-            Some(Err(_)) => return turn.halt(),
-            None => self.engine.ask(worker, op, &mut out),
+            Some(Err(_)) => return ctx.halt(),
+            None => self.engine.submit(worker, op, &mut out),
         }
-        self.take(out, turn);
+        self.apply_output(out, ctx);
     }
 
     /// Turns engine output into effects. The write goes last, because later effects wait for it.
-    fn take(&mut self, out: Out, turn: Says<'_, '_>) {
-        let Out { changes, reads, answers, work } = out;
+    fn apply_output(&mut self, out: EngineOutput, ctx: Ctx<'_, '_>) {
+        let EngineOutput { changes, reads, responses, events: work } = out;
         let debt = match &self.engine {
-            Engine::Lsm(lsm) => lsm.levels().debt(lsm.setting()),
-            Engine::Btree(_) => 0,
+            DiskEngine::Lsm(lsm) => lsm.levels().compaction_debt(lsm.config()),
+            DiskEngine::Btree(_) => 0,
         };
         for work in work {
-            turn.note(Note::Works(work, debt));
+            ctx.trace(EngineEvent::Background(work, debt));
         }
-        for (worker, answer, cost) in answers {
-            let open = self.workers.get_mut(worker as usize).and_then(Option::take);
-            let Some((op, began)) = open else { continue };
-            let (wrote, read) = core::mem::take(&mut self.moved);
-            let (took, files) = (turn.now.since(began), self.files.bytes());
-            let Load { workers, scan, .. } = self.config.load;
-            let versions = Versions {
-                kept: self.mvcc().map(Mvcc::versions),
-                of_snapshot: (worker == workers).then_some(scan),
+        for (worker, response, cost) in responses {
+            let in_flight = self.workers.get_mut(worker as usize).and_then(Option::take);
+            let Some((op, started_at)) = in_flight else { continue };
+            let (bytes_written, bytes_read) = core::mem::take(&mut self.unreported_io);
+            let (latency, files) = (ctx.now.since(started_at), self.files.bytes());
+            let EngineWorkload { workers, scan_length: scan, .. } = self.config.workload;
+            let versions = MvccInfo {
+                version_count: self.mvcc().map(Mvcc::versions),
+                snapshot_scan_limit: (worker == workers).then_some(scan),
             };
-            let did =
-                Did { worker, key: op.key(), took, answer, cost, wrote, read, files, versions };
-            turn.note(Note::Did(Rc::new(did)));
-            turn.arm(Timer::Next(worker), self.config.load.think);
+            let completed = CompletedStorageOp {
+                worker,
+                key: op.key(),
+                latency,
+                response,
+                cost,
+                bytes_written,
+                bytes_read,
+                file_bytes: files,
+                mvcc: versions,
+            };
+            ctx.trace(EngineEvent::Completed(Rc::new(completed)));
+            ctx.set_timer(Timer::NextOp(worker), self.config.workload.think_time);
         }
-        for read in reads {
-            turn.fetch(Timer::Fetched(read.id), read.bytes);
-            self.moved.1 += read.bytes;
-            self.reads.push(read);
+        for bytes_read in reads {
+            ctx.read_disk(Timer::ReadCompleted(bytes_read.id), bytes_read.bytes);
+            self.unreported_io.1 += bytes_read.bytes;
+            self.pending_reads.push(bytes_read);
         }
         if !changes.is_empty() {
             for change in &changes {
-                self.moved.0 += change.bytes();
+                self.unreported_io.0 += change.bytes();
                 self.files.apply(change.clone());
             }
-            turn.save(Batch(changes));
-            turn.arm(Timer::Landed, Span::ZERO);
+            ctx.persist(WriteBatch(changes));
+            ctx.set_timer(Timer::WriteCompleted, Duration::ZERO);
         }
     }
 
     /// Delivers one completion per step, because a write issued in response delays all later
     /// effects of that step.
-    fn land(&mut self, turn: Says<'_, '_>) {
-        if self.landed == turn.landed {
+    fn on_write_completed(&mut self, ctx: Ctx<'_, '_>) {
+        if self.completed_writes == ctx.completed_writes {
             return;
         }
-        self.landed = self.landed.wrapping_add(1);
-        if self.landed != turn.landed {
-            turn.arm(Timer::Landed, Span::ZERO);
+        self.completed_writes = self.completed_writes.wrapping_add(1);
+        if self.completed_writes != ctx.completed_writes {
+            ctx.set_timer(Timer::WriteCompleted, Duration::ZERO);
         }
-        let mut out = Out::default();
+        let mut out = EngineOutput::default();
         match &mut self.mvcc {
-            Some(mvcc) => out = mvcc.landed(&mut self.engine),
-            None => self.engine.landed(&mut out),
+            Some(mvcc) => out = mvcc.on_write_complete(&mut self.engine),
+            None => self.engine.on_write_complete(&mut out),
         }
-        self.take(out, turn);
+        self.apply_output(out, ctx);
     }
 }
 
 impl Machine for Process {
-    type Config = Rc<Config>;
-    type Durable = Held;
-    type Write = Batch;
+    type Config = Rc<EngineNodeConfig>;
+    type Durable = EngineDisk;
+    type Write = WriteBatch;
     type Message = Message;
     type Timer = Timer;
     type Request = Request;
     type Reply = Reply;
-    type Note = Noted<Note>;
+    type TraceEvent = NodeEvent<EngineEvent>;
 
-    fn boot(config: &Rc<Config>, held: &Held, turn: &mut Turn<'_, Self>) -> Self {
-        let (engine, mut read) = Engine::open(config.engine, config.mistakes, &held.files);
-        let mut found = if held.ran { contents(config.engine, &held.files) } else { Vec::new() };
-        let mvcc = config.load.mvcc.then(|| {
+    fn boot(config: &Rc<EngineNodeConfig>, disk: &EngineDisk, ctx: &mut Context<'_, Self>) -> Self {
+        let (engine, mut bytes_read) = DiskEngine::open(config.engine, config.bugs, &disk.files);
+        let mut entries =
+            if disk.has_run { contents(config.engine, &disk.files) } else { Vec::new() };
+        let mvcc = config.workload.mvcc.then(|| {
             // MVCC recovery scans everything to find the last timestamp and obsolete versions.
-            let (mvcc, newest) = Mvcc::open(&found, config.mistakes);
-            (found, read) = (newest, read.max(held.files.bytes()));
+            let (mvcc, newest) = Mvcc::open(&entries, config.bugs);
+            (entries, bytes_read) = (newest, bytes_read.max(disk.files.bytes()));
             Box::new(mvcc)
         });
-        turn.note(Note::Opened(Rc::new(Opened { again: held.ran, read, found: found.into() })));
-        turn.fetch(Timer::Open, read);
-        let Load { workers, keys, choice, snapshot, .. } = config.load;
+        ctx.trace(EngineEvent::Opened(Rc::new(RecoveryReport {
+            is_restart: disk.has_run,
+            bytes_read,
+            entries: entries.into(),
+        })));
+        ctx.read_disk(Timer::Recovered, bytes_read);
+        let EngineWorkload { workers, keys, distribution: choice, snapshot, .. } = config.workload;
         Self {
             config: config.clone(),
             engine,
             mvcc,
             snapshot: None,
-            files: held.files.clone(),
-            keys: Keys::new("", keys, choice),
+            files: disk.files.clone(),
+            keys: KeyGenerator::new("", keys, choice),
             workers: alloc::vec![None; workers as usize + usize::from(snapshot.is_some())],
-            reads: Vec::new(),
-            begun: 0,
-            added: 0,
-            planned: alloc::vec![None; workers as usize],
-            landed: 0,
-            moved: (0, read),
+            pending_reads: Vec::new(),
+            started_ops: 0,
+            inserted_keys: 0,
+            follow_up: alloc::vec![None; workers as usize],
+            completed_writes: 0,
+            unreported_io: (0, bytes_read),
         }
     }
 
-    fn settle(durable: &mut Held, Batch(changes): Batch) {
-        durable.ran = true;
+    fn apply_write(durable: &mut EngineDisk, WriteBatch(changes): WriteBatch) {
+        durable.has_run = true;
         changes.into_iter().for_each(|change| durable.files.apply(change));
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match input {
-            Input::Timer(Timer::Open) => {
+            Input::Timer(Timer::Recovered) => {
                 for worker in 0..self.workers.len() as u32 {
-                    let after = Span(turn.rng.below(START));
-                    turn.arm(Timer::Next(worker), after);
+                    let after = Duration(ctx.rng.below(START_JITTER_MICROS));
+                    ctx.set_timer(Timer::NextOp(worker), after);
                 }
             }
-            Input::Timer(Timer::Next(worker)) => self.begin(worker, turn),
-            Input::Timer(Timer::Fetched(id)) => {
-                let at = self.reads.iter().position(|read| read.id == id);
-                if let Some(read) = at.map(|at| self.reads.swap_remove(at)) {
-                    let (blocks, mut out) = (self.files.read(&read), Out::default());
+            Input::Timer(Timer::NextOp(worker)) => self.start_next_op(worker, ctx),
+            Input::Timer(Timer::ReadCompleted(id)) => {
+                let at = self.pending_reads.iter().position(|read| read.id == id);
+                if let Some(read) = at.map(|at| self.pending_reads.swap_remove(at)) {
+                    let (blocks, mut out) = (self.files.read(&read), EngineOutput::default());
                     match &mut self.mvcc {
-                        Some(mvcc) => out = mvcc.fetched(&mut self.engine, id, &blocks),
-                        None => self.engine.fetched(id, &blocks, &mut out),
+                        Some(mvcc) => out = mvcc.on_read_complete(&mut self.engine, id, &blocks),
+                        None => self.engine.on_read_complete(id, &blocks, &mut out),
                     }
-                    self.take(out, turn);
+                    self.apply_output(out, ctx);
                 }
             }
-            Input::Timer(Timer::Landed) => self.land(turn),
-            Input::WriteFailed(_) => turn.halt(),
+            Input::Timer(Timer::WriteCompleted) => self.on_write_completed(ctx),
+            Input::WriteFailed(_) => ctx.halt(),
             Input::Message { message, .. } => match message {},
             Input::Request { request, .. } => match request {},
         }
     }
 
     /// Each change in the batch is independently applied, torn or lost.
-    fn tear(Batch(changes): Batch, rng: &mut Rng) -> Option<Batch> {
-        let left = changes.into_iter().filter_map(|change| match rng.below(3) {
+    fn tear_write(WriteBatch(changes): WriteBatch, rng: &mut Rng) -> Option<WriteBatch> {
+        let surviving = changes.into_iter().filter_map(|change| match rng.below(3) {
             0 => None,
             1 => Some(change),
             _ => Some(change.torn()),
         });
-        Some(Batch(left.collect()))
+        Some(WriteBatch(surviving.collect()))
     }
 
-    fn wiped_disk(_: &Self::Config) -> Held {
-        Held { ran: true, ..Held::default() }
+    fn wiped_disk(_: &Self::Config) -> EngineDisk {
+        EngineDisk { has_run: true, ..EngineDisk::default() }
     }
 
-    fn corrupt(_: &mut Held, _: &mut Rng) -> bool {
+    fn corrupt(_: &mut EngineDisk, _: &mut Rng) -> bool {
         false
     }
 
-    fn disk_bytes(held: &Held) -> u64 {
-        held.files.bytes()
+    fn disk_bytes(disk: &EngineDisk) -> u64 {
+        disk.files.bytes()
     }
 
     fn message_bytes(message: &Message) -> u64 {
         match *message {}
     }
 
-    fn write_bytes(Batch(changes): &Batch) -> u64 {
-        changes.iter().map(Change::bytes).sum()
+    fn write_bytes(WriteBatch(changes): &WriteBatch) -> u64 {
+        changes.iter().map(FileChange::bytes).sum()
     }
 
-    fn write_places(Batch(changes): &Batch) -> u32 {
-        stretches(changes)
+    fn write_seeks(WriteBatch(changes): &WriteBatch) -> u32 {
+        count_seeks(changes)
     }
 }

@@ -2,10 +2,10 @@
 
 use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
-use shardlab_base::Form;
-use shardlab_base::Span;
+use shardlab_base::Duration;
+use shardlab_base::MessageClass;
 use shardlab_base::hash::tagged;
-use shardlab_storage::disk::{Answer, Cost, Entry, Key, Work};
+use shardlab_storage::disk::{BackgroundEvent, Entry, IoCost, Key, StorageResponse};
 use shardlab_storage::mvcc::Timestamp;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ impl Message {
     }
 
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn class(&self) -> MessageClass {
         match *self {}
     }
 }
@@ -41,61 +41,61 @@ impl Hash for Request {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// The startup reads have finished.
-    Open,
+    Recovered,
     /// Carries the worker index.
-    Next(u32),
+    NextOp(u32),
     /// Carries the read ID.
-    Fetched(u32),
-    Landed,
+    ReadCompleted(u32),
+    WriteCompleted,
 }
 
-tagged!(Timer { 0 Open, 1 Next(a), 2 Fetched(a), 3 Landed });
+tagged!(Timer { 0 Recovered, 1 NextOp(a), 2 ReadCompleted(a), 3 WriteCompleted });
 
 #[derive(Clone, Debug)]
-pub enum Note {
-    Opened(Rc<Opened>),
-    Did(Rc<Did>),
+pub enum EngineEvent {
+    Opened(Rc<RecoveryReport>),
+    Completed(Rc<CompletedStorageOp>),
     /// Background work, with the compaction debt in bytes.
-    Works(Work, u64),
+    Background(BackgroundEvent, u64),
     /// A snapshot was opened at this timestamp, or released (`None`).
     Snapshot(Option<Timestamp>),
 }
 
-tagged!(Note { 0 Opened(a), 1 Did(a), 2 Works(a, b), 3 Snapshot(a) });
+tagged!(EngineEvent { 0 Opened(a), 1 Completed(a), 2 Background(a, b), 3 Snapshot(a) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Opened {
-    pub again: bool,
-    pub read: u64,
+pub struct RecoveryReport {
+    pub is_restart: bool,
+    pub bytes_read: u64,
     /// The newest recovered entry of each key.
-    pub found: Rc<[Entry]>,
+    pub entries: Rc<[Entry]>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Did {
+pub struct CompletedStorageOp {
     pub worker: u32,
     /// For a scan, the start key.
     pub key: Key,
-    pub took: Span,
-    pub answer: Answer,
-    pub cost: Cost,
+    pub latency: Duration,
+    pub response: StorageResponse,
+    pub cost: IoCost,
     /// All disk writes since the previous completed operation.
-    pub wrote: u64,
+    pub bytes_written: u64,
     /// All disk reads since the previous completed operation.
-    pub read: u64,
-    pub files: u64,
-    pub versions: Versions,
+    pub bytes_read: u64,
+    pub file_bytes: u64,
+    pub mvcc: MvccInfo,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Versions {
+pub struct MvccInfo {
     /// `None` without MVCC.
-    pub kept: Option<u64>,
+    pub version_count: Option<u64>,
     /// Set only for scans of the open snapshot.
-    pub of_snapshot: Option<u32>,
+    pub snapshot_scan_limit: Option<u32>,
 }
 
 /// Excluded from the trace hash, because the operations determine it.
-impl Hash for Versions {
+impl Hash for MvccInfo {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

@@ -22,7 +22,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "a snapshot is taken for each statement, whatever the level promises",
     ),
     (
-        Bug::Engine(isolation::Bug::EarlyCollect),
+        Bug::Engine(isolation::Bug::EarlyGc),
         "early-collect",
         "old versions are thrown away while a snapshot still shows them",
     ),
@@ -52,7 +52,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
         "a transaction that has to move in time does not look again at what it has read",
     ),
     (
-        Bug::Engine(isolation::Bug::NearSighted),
+        Bug::Engine(isolation::Bug::TwoCyclesOnly),
         "near-sighted",
         "serializable transactions notice two that read each other's rows, and not three in a row",
     ),
@@ -74,10 +74,10 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
 ];
 
 #[must_use]
-pub fn of_engine(bugs: &[Bug]) -> isolation::Bugs {
-    let own = bugs.iter().filter_map(|bug| match bug {
+pub fn engine_bugs(bugs: &[Bug]) -> isolation::Bugs {
+    let enabled = bugs.iter().filter_map(|bug| match bug {
         Bug::Engine(bug) => Some(*bug),
         Bug::EarlyCommit => None,
     });
-    own.fold(isolation::Bugs::default(), isolation::Bugs::with)
+    enabled.fold(isolation::Bugs::default(), isolation::Bugs::with)
 }

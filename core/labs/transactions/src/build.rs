@@ -2,70 +2,70 @@
 
 use super::bugs::{self, Bug};
 use super::clients;
-use super::level::Book;
-use super::machine::{Config, Held, Setting};
-use super::measure::Measures;
+use super::level::DatabaseProduct;
+use super::machine::{Config, DatabaseConfig, DatabaseDisk};
+use super::metrics::DatabaseMetrics;
 use super::replica;
-use super::step::{self, Deed, Step};
-use super::{Process, Request, Spec, level, load, words};
+use super::step::{self, SessionCommand, SessionStep};
+use super::{Process, Request, Spec, keywords, level, workload};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_base::text::{Chapter, Entry};
-use shardlab_base::{NodeId, Role, Span};
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
+use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::{self as raft, Membership, Role as RaftRole};
-use shardlab_runtime::lab::Site;
-use shardlab_runtime::lab::setup::{Builder, Deeds, Head, NoWay, Setup};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 
 pub(crate) const INFO: LabInfo = LabInfo {
-    statements: words::STATEMENTS,
-    options: words::OPTIONS,
-    invariants: words::LAWS,
-    events: words::EVENTS,
-    examples: words::EXAMPLES,
-    metrics: words::METRICS,
-    suggested_expectation: words::CLAIM,
-    commands: words::ORDERS,
+    statements: keywords::STATEMENTS,
+    options: keywords::OPTIONS,
+    invariants: keywords::INVARIANTS,
+    events: keywords::EVENTS,
+    examples: keywords::EXAMPLES,
+    metrics: keywords::METRICS,
+    suggested_expectation: keywords::SUGGESTED_EXPECTATION,
+    commands: keywords::COMMANDS,
     plural: "databases",
     max_clusters: 16,
     holds_keys: false,
     has_clients: false,
-    grows: false,
+    supports_join: false,
     ..LabInfo::DEFAULT
 };
 
 impl Capabilities for Spec {
-    fn elects(&self) -> bool {
+    fn has_leader(&self) -> bool {
         self.replicas > 1
     }
 
-    fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
-        self.hybrid
+    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
+        self.hybrid_clock
     }
 
-    fn things(&self) -> Vec<&str> {
+    fn objects(&self) -> Vec<&str> {
         self.rows.iter().map(|(name, _)| &**name).collect()
     }
 
-    fn is_busy(&self) -> bool {
-        self.load.is_some()
+    fn has_builtin_workload(&self) -> bool {
+        self.workload.is_some()
     }
 
-    fn counts(&self, word: &str) -> bool {
-        self.load.is_some() && words::OF_CLIENTS.contains(&word)
+    fn reports_client_metric(&self, keyword: &str) -> bool {
+        self.workload.is_some() && keywords::CLIENT_METRICS.contains(&keyword)
     }
 
-    fn word(&self, _: &Head) -> &'static str {
+    fn keyword(&self, _: &CommonConfig) -> &'static str {
         "database"
     }
 
-    fn bears(&self, _: &Head) -> Option<u32> {
+    fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(self.replicas.saturating_sub(1) / 2)
     }
 }
@@ -73,100 +73,118 @@ impl Capabilities for Spec {
 impl Setup for Spec {
     type Built = NodeId;
     type Process = Process;
-    type Way = NoWay;
-    type Own = Deed;
+    type Mode = NoMode;
+    type Command = SessionCommand;
 
-    fn harmed(counts: &mut Measures, site: &Site<'_, Process>, node: NodeId, fault: Fault) {
+    fn record_fault(
+        metrics: &mut DatabaseMetrics,
+        cluster: &ClusterView<'_, Process>,
+        node: NodeId,
+        fault: Fault,
+    ) {
         if matches!(fault, Fault::Crashed | Fault::Halted | Fault::Wiped) {
-            counts.fell(node);
+            metrics.on_crash(node);
         }
-        let is_empty = |held: &Held| held.rows.is_empty() && held.log.log.last().index.0 == 0;
-        if fault == Fault::Wiped && site.nodes().filter_map(|it| site.durable(it)).all(is_empty) {
-            counts.lose_all();
+        let is_empty =
+            |durable: &DatabaseDisk| durable.rows.is_empty() && durable.log.log.last().index.0 == 0;
+        if fault == Fault::Wiped
+            && cluster.nodes().filter_map(|it| cluster.durable(it)).all(is_empty)
+        {
+            metrics.on_all_disks_wiped();
         }
     }
 
-    fn read(_: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let mut spec = Self::default();
         while reader.peek().is_some() {
-            spec.option(reader)?;
+            spec.parse_option(reader)?;
             if !reader.accept(",") {
                 break;
             }
         }
-        if spec.load.is_some() && spec.rows.is_empty() {
+        if spec.workload.is_some() && spec.rows.is_empty() {
             return reader
-                .refuse(String::from("On which rows do the clients work? Such as: 100 rows = 10"));
+                .fail(String::from("On which rows do the clients work? Such as: 100 rows = 10"));
         }
         // The database is not sharded, so the strategy is unused.
-        Ok((spec.clone(), Head { nodes: spec.replicas, ..Head::of(Strategy::Directory) }))
+        Ok((
+            spec.clone(),
+            CommonConfig { nodes: spec.replicas, ..CommonConfig::new(Strategy::Directory) },
+        ))
     }
 
-    fn read_order(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Deed)> {
-        let step = step::read(word, reader)?;
-        Ok((Vec::new(), Deed { session: Arc::default(), step }))
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, SessionCommand)> {
+        let step = step::parse(keyword, reader)?;
+        Ok((Vec::new(), SessionCommand { session: Arc::default(), step }))
     }
 
-    fn doer(deed: &Deed) -> Option<&str> {
-        Some(&deed.session)
+    fn session(command: &SessionCommand) -> Option<&str> {
+        Some(&command.session)
     }
 
-    fn give(deed: &mut Deed, who: &str) {
-        deed.session = who.into();
+    fn set_session(command: &mut SessionCommand, session: &str) {
+        command.session = session.into();
     }
 
-    fn made(deed: &Deed) -> Vec<&str> {
-        match &deed.step {
-            Step::Insert(name, _) => Vec::from([&**name]),
+    fn declared_objects(command: &SessionCommand) -> Vec<&str> {
+        match &command.step {
+            SessionStep::Insert(name, _) => Vec::from([&**name]),
             _ => Vec::new(),
         }
     }
 
-    fn obey(
-        deed: &Deed,
+    fn command_request(
+        command: &SessionCommand,
         _: &mut Self::Built,
-        site: Site<'_, Process>,
+        cluster: ClusterView<'_, Process>,
         node: NodeId,
     ) -> Option<Request> {
-        let config = site.config(node);
-        let sits = matches!(config, Some(Config::Database(_) | Config::Terminals(_)));
-        sits.then(|| Request::Do(deed.clone()))
+        let config = cluster.config(node);
+        let hosts_sessions = matches!(config, Some(Config::Database(_) | Config::Terminals(_)));
+        hosts_sessions.then(|| Request::Execute(command.clone()))
     }
 
-    fn next(behind: &[&str]) -> Vec<Entry> {
-        let levels = || level::WORDS.to_vec();
-        let books = || level::BOOKS.iter().map(|(_, entry)| *entry).collect();
+    fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
+        let levels = || level::LEVEL_KEYWORDS.to_vec();
+        let products = || level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
         let like = ("like", "whose rules hold: like mysql repeatable-read");
-        match behind {
+        match preceding {
             [] => levels().into_iter().chain([like]).collect(),
             [name] if name.ends_with(':') => levels().into_iter().chain([like]).collect(),
-            [.., "like"] => books(),
+            [.., "like"] => products(),
             [.., "like", _] => levels(),
-            [.., "clients"] => load::DEALS.to_vec(),
+            [.., "clients"] => workload::WORKLOADS.to_vec(),
             _ => Vec::new(),
         }
     }
 
-    fn chapters() -> Vec<Chapter> {
-        let line = |(word, _)| {
-            let of = |book: Book| book.level(word).map(|_| book.word());
-            let all = level::BOOKS.iter().filter_map(|(book, _)| of(*book));
+    fn chapters() -> Vec<ReferenceSection> {
+        let line = |(keyword, _)| {
+            let of = |product: DatabaseProduct| product.level(keyword).map(|_| product.keyword());
+            let all = level::PRODUCTS.iter().filter_map(|(product, _)| of(*product));
             let like = all.into_iter().next().unwrap_or_default();
-            format!("database a: like {like} {word}, x = 10, y = 20")
+            format!("database a: like {like} {keyword}, x = 10, y = 20")
         };
-        let books: Vec<Entry> = level::BOOKS.iter().map(|(_, entry)| *entry).collect();
+        let products: Vec<KeywordDoc> = level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
         Vec::from([
-            Chapter::new("Levels of isolation", level::WORDS, line),
-            Chapter::new("What clients of a database do", load::DEALS, |(word, _)| {
-                format!("database a: like locking, 100 rows = 10, 32 clients {word}")
-            }),
-            Chapter::new("Whose rules hold in a database", &books, |(word, _)| {
-                format!("database a: like {word}, x = 10, y = 20")
+            ReferenceSection::new("Levels of isolation", level::LEVEL_KEYWORDS, line),
+            ReferenceSection::new(
+                "What clients of a database do",
+                workload::WORKLOADS,
+                |(keyword, _)| {
+                    format!("database a: like locking, 100 rows = 10, 32 clients {keyword}")
+                },
+            ),
+            ReferenceSection::new("Whose rules hold in a database", &products, |(keyword, _)| {
+                format!("database a: like {keyword}, x = 10, y = 20")
             }),
         ])
     }
 
-    fn leads(process: &Process) -> Option<u32> {
+    fn leader_term(process: &Process) -> Option<u32> {
         let Process::Replica(replica) = process else { return None };
         let node = replica.raft();
         (node.role() == RaftRole::Leader).then(|| node.term().0)
@@ -174,54 +192,62 @@ impl Setup for Spec {
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> NodeId {
         let role = if self.replicas > 1 { Role::Replica } else { Role::Storage };
-        let nodes: Rc<[NodeId]> =
-            (1..=self.replicas).map(|number| builder.enroll(&format!("n{number}"), role)).collect();
-        let Self { book, level, deadlocks, hybrid, .. } = *self;
-        let own: Vec<Bug> = builder.bugs().collect();
-        let (bugs, early) = (bugs::of_engine(&own), own.contains(&Bug::EarlyCommit));
-        let (rows, is_busy) = (self.rows.as_slice().into(), self.load.is_some());
-        let confirms = self.replicas > 1;
-        let setting = Rc::new(Setting {
-            book,
+        let nodes: Rc<[NodeId]> = (1..=self.replicas)
+            .map(|number| builder.register_node(&format!("n{number}"), role))
+            .collect();
+        let Self { product, level, deadlocks, hybrid_clock, .. } = *self;
+        let enabled: Vec<Bug> = builder.bugs().collect();
+        let (bugs, early_ack) = (bugs::engine_bugs(&enabled), enabled.contains(&Bug::EarlyCommit));
+        let (rows, has_workload) = (self.rows.as_slice().into(), self.workload.is_some());
+        let log_read_only = self.replicas > 1;
+        let db_config = Rc::new(DatabaseConfig {
+            product,
             level,
             bugs,
-            early,
+            early_ack,
             rows,
-            is_busy,
-            confirms,
+            has_workload,
+            log_read_only,
             deadlocks,
-            hybrid,
+            hybrid_clock,
         });
-        let terminals = (self.replicas > 1).then(|| builder.enroll("s", Role::Client));
-        let load = self.load.map(|load| {
+        let terminals = (self.replicas > 1).then(|| builder.register_node("s", Role::Client));
+        let workload = self.workload.map(|workload| {
             let rows = self.rows.iter().map(|(name, _)| name.clone()).collect();
-            let of = builder.enroll("c", Role::Client);
-            (of, Config::Clients(Rc::new(clients::Config { databases: nodes.clone(), load, rows })))
+            let client_node = builder.register_node("c", Role::Client);
+            (
+                client_node,
+                Config::Clients(Rc::new(clients::Config {
+                    databases: nodes.clone(),
+                    workload,
+                    rows,
+                })),
+            )
         });
         match terminals {
-            None => builder.install(nodes[0], Config::Database(setting)),
+            None => builder.install(nodes[0], Config::Database(db_config)),
             Some(terminals) => {
-                let members = Rc::new(Membership::of(nodes.to_vec()));
+                let members = Rc::new(Membership::from_voters(nodes.to_vec()));
                 let raft = Rc::new(raft::Config {
                     members,
-                    election: self.election,
-                    heartbeat: Span(self.election.0.0 / 5),
+                    election_timeout: self.election_timeout,
+                    heartbeat_interval: Duration(self.election_timeout.0.0 / 5),
                     ..raft::Config::default()
                 });
-                let config = Rc::new(replica::Config { raft, setting });
+                let config = Rc::new(replica::Config { raft, db_config });
                 for node in nodes.iter() {
                     builder.install(*node, Config::Replica(config.clone()));
                 }
                 builder.install(terminals, Config::Terminals(nodes.clone()));
             }
         }
-        if let Some((of, config)) = load {
-            builder.install(of, config);
+        if let Some((client_node, config)) = workload {
+            builder.install(client_node, config);
         }
         terminals.unwrap_or(nodes[0])
     }
 
-    fn desk(built: &NodeId) -> NodeId {
+    fn coordinator(built: &NodeId) -> NodeId {
         *built
     }
 }

@@ -4,229 +4,281 @@
 //! conflicting clients are unlikely to collide again.
 
 use super::Process;
-use super::load::{Deal, INSERTS_MAX, Load};
-use super::message::{Ask, Asked, End, Heard, Met, Note, Said, Timer, Tried};
+use super::message::{
+    ConflictDetail, DatabaseEvent, Timer, TxnAttempt, TxnAttemptOutcome, WorkloadOp, WorkloadReply,
+    WorkloadRequest, WorkloadResponse,
+};
+use super::workload::{MAX_INSERTS, TxnKind, TxnWorkload};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use shardlab_base::machine::Turn;
-use shardlab_base::{NodeId, Span, Time};
-use shardlab_isolation::Change;
-use shardlab_runtime::client::Verb;
-use shardlab_runtime::client::workload::Keys;
+use shardlab_base::machine::Context;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_isolation::Assignment;
+use shardlab_runtime::client::OpKind;
+use shardlab_runtime::client::workload::KeyGenerator;
 
 #[derive(Clone, Debug)]
 pub struct Config {
     pub databases: Rc<[NodeId]>,
-    pub load: Load,
+    pub workload: TxnWorkload,
     pub rows: Rc<[Arc<str>]>,
 }
 
-const TIMEOUT: Span = Span::seconds(1);
+const TIMEOUT: Duration = Duration::seconds(1);
 /// Retry delay while no leader is known.
-const PAUSE: Span = Span::millis(50);
-const START: u64 = 2_000;
+const ELECTION_BACKOFF: Duration = Duration::millis(50);
+const START_JITTER_MICROS: u64 = 2_000;
 /// Exclusive upper bound of a transfer amount.
-const AMOUNTS: u64 = 10;
-const SCAN_MAX: u64 = 100;
+const AMOUNT_LIMIT: u64 = 10;
+const MAX_SCAN_ROWS: u64 = 100;
 
 #[derive(Clone, Debug, Default)]
 struct Client {
     /// Attempt ID, increasing across transactions.
-    turn: u32,
+    attempt: u32,
     /// Statements answered in this attempt.
     step: u32,
-    tries: u32,
+    retries: u32,
     /// Start of the first attempt.
-    began: Time,
+    started_at: Time,
     rows: [usize; 2],
-    deal: Deal,
+    txn_kind: TxnKind,
     /// Transfer amount or scan length.
     amount: i64,
-    seen: [i64; 2],
-    waits: bool,
+    read_values: [i64; 2],
+    is_waiting: bool,
 }
 
 impl Client {
-    fn commits(&self) -> bool {
-        self.step + 1 == self.deal.steps()
+    fn is_committing(&self) -> bool {
+        self.step + 1 == self.txn_kind.statement_count()
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Clients {
+pub struct WorkloadClients {
     config: Rc<Config>,
-    keys: Keys,
-    all: Vec<Client>,
+    keys: KeyGenerator,
+    clients: Vec<Client>,
     /// Index of the presumed leader in `databases`.
-    to: usize,
-    heard: Time,
+    target: usize,
+    last_response_at: Time,
     /// Number of row names consumed by inserts.
     inserted: usize,
 }
 
-type Out<'t, 'a> = &'t mut Turn<'a, Process>;
+type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
-impl Clients {
-    pub(super) fn boot(config: &Rc<Config>, turn: Out<'_, '_>) -> Self {
-        let Load { clients, choice, .. } = config.load;
-        let keys = Keys::new("", config.rows.len() as u32, choice);
+impl WorkloadClients {
+    pub(super) fn boot(config: &Rc<Config>, ctx: Ctx<'_, '_>) -> Self {
+        let TxnWorkload { clients, key_distribution: choice, .. } = config.workload;
+        let keys = KeyGenerator::new("", config.rows.len() as u32, choice);
         // Derive attempt IDs from the clock so that they keep increasing across restarts.
-        let first = (turn.now.0 >> 8) as u32;
+        let first = (ctx.now.0 >> 8) as u32;
         for client in 0..clients {
-            let after = Span(turn.rng.below(START));
-            turn.arm(Timer::Next(client), after);
+            let after = Duration(ctx.rng.below(START_JITTER_MICROS));
+            ctx.set_timer(Timer::NextTxn(client), after);
         }
-        let all = (0..clients).map(|_| Client { turn: first, ..Client::default() }).collect();
-        Self { config: config.clone(), keys, all, to: 0, heard: turn.now, inserted: 0 }
+        let all = (0..clients).map(|_| Client { attempt: first, ..Client::default() }).collect();
+        Self {
+            config: config.clone(),
+            keys,
+            clients: all,
+            target: 0,
+            last_response_at: ctx.now,
+            inserted: 0,
+        }
     }
 
     #[must_use]
     pub fn waiting(&self) -> usize {
-        self.all.iter().filter(|client| client.waits).count()
+        self.clients.iter().filter(|client| client.is_waiting).count()
     }
 
-    pub(super) fn ring(&mut self, timer: Timer, turn: Out<'_, '_>) {
+    pub(super) fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
         match timer {
-            Timer::Next(number) => self.begin(number, turn),
-            Timer::Again(number) => self.send(number, turn),
-            Timer::Timeout(number) => {
+            Timer::NextTxn(client_id) => self.begin(client_id, ctx),
+            Timer::Retry(client_id) => self.send(client_id, ctx),
+            Timer::Timeout(client_id) => {
                 // Switch nodes only if no client got a response. A single timeout may be a lost
                 // message or a lock wait.
-                if turn.now.since(self.heard) >= TIMEOUT {
-                    self.to = (self.to + 1) % self.config.databases.len().max(1);
+                if ctx.now.since(self.last_response_at) >= TIMEOUT {
+                    self.target = (self.target + 1) % self.config.databases.len().max(1);
                 }
-                self.end(number, End::Silent, Met::default(), turn);
+                self.end(client_id, TxnAttemptOutcome::TimedOut, ConflictDetail::default(), ctx);
             }
-            Timer::Raft(_) | Timer::Type => {}
+            Timer::Raft(_) | Timer::ResendSteps => {}
         }
     }
 
     /// Starts a random transaction.
-    fn begin(&mut self, number: u32, turn: Out<'_, '_>) {
-        let Load { deal, other, .. } = self.config.load;
-        let deal = other.filter(|(_, share)| turn.rng.chance(*share)).map_or(deal, |(it, _)| it);
+    fn begin(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
+        let TxnWorkload { txn_kind, secondary: other, .. } = self.config.workload;
+        let txn_kind =
+            other.filter(|(_, share)| ctx.rng.bernoulli(*share)).map_or(txn_kind, |(it, _)| it);
         let mut draw =
-            || self.keys.draw(Verb::Get, turn.rng, self.inserted as u64, (0, 1)) as usize;
+            || self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, (0, 1)) as usize;
         let from = draw();
         let mut to = draw();
         if to == from {
             to = (from + 1) % self.config.rows.len().max(1);
         }
-        let most = if deal == Deal::Scan { SCAN_MAX } else { AMOUNTS - 1 };
-        let amount = 1 + turn.rng.below(most) as i64;
-        if let Some(client) = self.all.get_mut(number as usize) {
-            let (began, turn) = (turn.now, client.turn.wrapping_add(1));
-            *client = Client { turn, began, rows: [from, to], deal, amount, ..Client::default() };
+        let max_amount = if txn_kind == TxnKind::Scan { MAX_SCAN_ROWS } else { AMOUNT_LIMIT - 1 };
+        let amount = 1 + ctx.rng.below(max_amount) as i64;
+        if let Some(client) = self.clients.get_mut(client_id as usize) {
+            let (started_at, ctx) = (ctx.now, client.attempt.wrapping_add(1));
+            *client = Client {
+                attempt: ctx,
+                started_at,
+                rows: [from, to],
+                txn_kind,
+                amount,
+                ..Client::default()
+            };
         }
-        self.send(number, turn);
+        self.send(client_id, ctx);
     }
 
     /// Sends the client's next statement.
-    fn send(&mut self, number: u32, turn: Out<'_, '_>) {
-        let Some(client) = self.all.get_mut(number as usize) else { return };
-        let (rows, locks) = (&self.config.rows, self.config.load.locks);
-        if (client.deal, client.step) == (Deal::Insert, 0) {
+    fn send(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
+        let Some(client) = self.clients.get_mut(client_id as usize) else { return };
+        let (rows, for_update) = (&self.config.rows, self.config.workload.for_update);
+        if (client.txn_kind, client.step) == (TxnKind::Insert, 0) {
             // Use a fresh name for each attempt, as the previous one may exist by now.
-            (client.deal, client.rows[0]) = match self.inserted < INSERTS_MAX {
-                true => (Deal::Insert, rows.len() + self.inserted),
-                false => (Deal::Add, 0),
+            (client.txn_kind, client.rows[0]) = match self.inserted < MAX_INSERTS {
+                true => (TxnKind::Insert, rows.len() + self.inserted),
+                false => (TxnKind::Add, 0),
             };
-            self.inserted += usize::from(client.deal == Deal::Insert);
+            self.inserted += usize::from(client.txn_kind == TxnKind::Insert);
         }
         let row = |at: usize| {
             let at = client.rows[at];
             rows.get(at).cloned().unwrap_or_else(|| format!("r{}", at + 1).into())
         };
-        let read = |at: usize| Ask::Read(row(at), locks);
-        let write = |at: usize, change| Ask::Write(row(at), change);
-        let ask = match (client.deal, client.step) {
-            (Deal::Scan, 0) => Ask::Scan(row(0), client.amount as u32),
-            (Deal::Least, 0) => Ask::Least,
-            (Deal::Insert, 0) => Ask::Insert(row(0), 1),
-            (Deal::Add, 0) => write(0, Change::By(1)),
-            (Deal::Increment | Deal::Transfer | Deal::Read, 0) => read(0),
-            (Deal::Increment, 1) => write(0, Change::To(client.seen[0] + 1)),
-            (Deal::Transfer, 1) => read(1),
-            (Deal::Transfer, 2) => write(0, Change::To(client.seen[0] - client.amount)),
-            // A transfer from a row to itself restores the balance.
-            (Deal::Transfer, 3) if client.rows[0] == client.rows[1] => {
-                write(1, Change::To(client.seen[0]))
+        let read = |at: usize| WorkloadOp::Read(row(at), for_update);
+        let write = |at: usize, change| WorkloadOp::Write(row(at), change);
+        let op = match (client.txn_kind, client.step) {
+            (TxnKind::Scan, 0) => WorkloadOp::Scan(row(0), client.amount as u32),
+            (TxnKind::Min, 0) => WorkloadOp::Min,
+            (TxnKind::Insert, 0) => WorkloadOp::Insert(row(0), 1),
+            (TxnKind::Add, 0) => write(0, Assignment::By(1)),
+            (TxnKind::Increment | TxnKind::Transfer | TxnKind::Read, 0) => read(0),
+            (TxnKind::Increment, 1) => write(0, Assignment::To(client.read_values[0] + 1)),
+            (TxnKind::Transfer, 1) => read(1),
+            (TxnKind::Transfer, 2) => {
+                write(0, Assignment::To(client.read_values[0] - client.amount))
             }
-            (Deal::Transfer, 3) => write(1, Change::To(client.seen[1] + client.amount)),
-            (Deal::Add | Deal::Increment | Deal::Insert, _) => Ask::Commit(1),
-            (Deal::Transfer | Deal::Read | Deal::Scan | Deal::Least, _) => Ask::Commit(0),
+            // A transfer from a row to itself restores the balance.
+            (TxnKind::Transfer, 3) if client.rows[0] == client.rows[1] => {
+                write(1, Assignment::To(client.read_values[0]))
+            }
+            (TxnKind::Transfer, 3) => {
+                write(1, Assignment::To(client.read_values[1] + client.amount))
+            }
+            (TxnKind::Add | TxnKind::Increment | TxnKind::Insert, _) => WorkloadOp::Commit(1),
+            (TxnKind::Transfer | TxnKind::Read | TxnKind::Scan | TxnKind::Min, _) => {
+                WorkloadOp::Commit(0)
+            }
         };
-        client.waits = true;
-        let (tried, step) = (client.turn, client.step);
-        turn.arm(Timer::Timeout(number), TIMEOUT);
-        if let Some(to) = self.config.databases.get(self.to) {
-            turn.send(*to, Asked { client: number, turn: tried, step, ask }.into());
+        client.is_waiting = true;
+        let (attempt, step) = (client.attempt, client.step);
+        ctx.set_timer(Timer::Timeout(client_id), TIMEOUT);
+        if let Some(to) = self.config.databases.get(self.target) {
+            ctx.send(*to, WorkloadRequest { client: client_id, attempt, step, op }.into());
         }
     }
 
-    pub(super) fn hear(&mut self, heard: &Heard, turn: Out<'_, '_>) {
-        let Heard { client: number, turn: tried, step, said, ref why } = *heard;
-        let Some(client) = self.all.get_mut(number as usize) else { return };
-        self.heard = turn.now;
-        if !client.waits || (client.turn, client.step) != (tried, step) {
+    pub(super) fn on_response(&mut self, response: &WorkloadResponse, ctx: Ctx<'_, '_>) {
+        let WorkloadResponse { client: client_id, attempt, step, reply, conflict: ref reason } =
+            *response;
+        let Some(client) = self.clients.get_mut(client_id as usize) else { return };
+        self.last_response_at = ctx.now;
+        if !client.is_waiting || (client.attempt, client.step) != (attempt, step) {
             return;
         }
-        match said {
-            Said::Row(value) => {
-                client.seen[client.step.min(1) as usize] = value.unwrap_or_default();
+        match reply {
+            WorkloadReply::NamedRow(value) => {
+                client.read_values[client.step.min(1) as usize] = value.unwrap_or_default();
                 client.step += 1;
-                self.send(number, turn);
+                self.send(client_id, ctx);
             }
-            Said::Done => {
+            WorkloadReply::Done => {
                 client.step += 1;
-                self.send(number, turn);
+                self.send(client_id, ctx);
             }
-            Said::Ended(end) => self.end(number, end, why.clone(), turn),
-            Said::Elsewhere(leader) => self.elsewhere(number, leader, turn),
+            WorkloadReply::Ended(end) => self.end(client_id, end, reason.clone(), ctx),
+            WorkloadReply::Redirect(leader) => self.on_redirect(client_id, leader, ctx),
         }
     }
 
     /// A leader change loses the transaction. A redirected commit has an unknown outcome, since a
     /// duplicate may have succeeded.
-    fn elsewhere(&mut self, number: u32, leader: Option<NodeId>, turn: Out<'_, '_>) {
+    fn on_redirect(&mut self, client_id: u32, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
         let databases = &self.config.databases;
-        let place = leader.and_then(|it| databases.iter().position(|at| *at == it));
-        self.to = place.unwrap_or((self.to + 1) % databases.len().max(1));
-        if self.all[number as usize].step == 0 {
+        let index = leader.and_then(|it| databases.iter().position(|at| *at == it));
+        self.target = index.unwrap_or((self.target + 1) % databases.len().max(1));
+        if self.clients[client_id as usize].step == 0 {
             // No transaction has begun, so this is not an abort. Without a leader, wait for the
             // election.
-            return turn
-                .arm(Timer::Again(number), if place.is_some() { Span::ZERO } else { PAUSE });
+            return ctx.set_timer(
+                Timer::Retry(client_id),
+                if index.is_some() { Duration::ZERO } else { ELECTION_BACKOFF },
+            );
         }
-        let asked_all = self.all[number as usize].commits();
-        self.end(number, if asked_all { End::Silent } else { End::Refused }, Met::default(), turn);
-        if place.is_none() && !asked_all {
-            turn.arm(Timer::Again(number), PAUSE);
+        let sent_commit = self.clients[client_id as usize].is_committing();
+        self.end(
+            client_id,
+            if sent_commit { TxnAttemptOutcome::TimedOut } else { TxnAttemptOutcome::Aborted },
+            ConflictDetail::default(),
+            ctx,
+        );
+        if index.is_none() && !sent_commit {
+            ctx.set_timer(Timer::Retry(client_id), ELECTION_BACKOFF);
         }
     }
 
     /// Ends an attempt and schedules a retry or the next transaction.
-    fn end(&mut self, number: u32, end: End, why: Met, turn: Out<'_, '_>) {
-        let Some(client) = self.all.get_mut(number as usize) else { return };
-        turn.disarm(Timer::Timeout(number));
-        client.waits = false;
-        let took = turn.now.since(client.began);
-        let (steps, again) = (client.step + 1, client.tries > 0);
-        let end = if end == End::Silent && client.commits() { End::Unknown } else { end };
-        turn.note(Note::Tried(Tried { client: number, took, steps, again, end, why }.into()));
+    fn end(
+        &mut self,
+        client_id: u32,
+        end: TxnAttemptOutcome,
+        reason: ConflictDetail,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let Some(client) = self.clients.get_mut(client_id as usize) else { return };
+        ctx.cancel_timer(Timer::Timeout(client_id));
+        client.is_waiting = false;
+        let latency = ctx.now.since(client.started_at);
+        let (steps, is_retry) = (client.step + 1, client.retries > 0);
+        let end = if end == TxnAttemptOutcome::TimedOut && client.is_committing() {
+            TxnAttemptOutcome::Unknown
+        } else {
+            end
+        };
+        ctx.trace(DatabaseEvent::AttemptEnded(
+            TxnAttempt {
+                client: client_id,
+                latency,
+                statements: steps,
+                is_retry,
+                outcome: end,
+                conflict: reason,
+            }
+            .into(),
+        ));
         // Never retry a commit with an unknown outcome: it could apply twice.
-        if matches!(end, End::Committed | End::Unknown) {
-            turn.arm(Timer::Next(number), Span::ZERO);
+        if matches!(end, TxnAttemptOutcome::Committed | TxnAttemptOutcome::Unknown) {
+            ctx.set_timer(Timer::NextTxn(client_id), Duration::ZERO);
             return;
         }
-        let (low, high) = self.config.load.backoff;
-        let bound = (low.0 << client.tries.min(20)).min(high.0);
-        client.tries += 1;
-        client.turn = client.turn.wrapping_add(1);
+        let (low, high) = self.config.workload.backoff;
+        let bound = (low.0 << client.retries.min(20)).min(high.0);
+        client.retries += 1;
+        client.attempt = client.attempt.wrapping_add(1);
         client.step = 0;
-        let pause = Span(turn.rng.below(bound + 1));
-        turn.arm(Timer::Again(number), pause);
+        let pause = Duration(ctx.rng.below(bound + 1));
+        ctx.set_timer(Timer::Retry(client_id), pause);
     }
 }

@@ -10,15 +10,16 @@
 //! Bars or tabs separate columns. An optional first line without separators gives the initial rows;
 //! a line of session names may follow.
 
-use super::words::ORDERS;
+use super::keywords::COMMANDS;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 /// Returns the initial rows, and the steps in reading order, one per line.
 #[must_use]
-pub fn read(text: &str) -> (&str, String) {
-    let is_step = |cell: &str| ORDERS.iter().any(|(word, _)| cell.split(' ').next() == Some(word));
+pub fn parse(text: &str) -> (&str, String) {
+    let is_step =
+        |cell: &str| COMMANDS.iter().any(|(keyword, _)| cell.split(' ').next() == Some(keyword));
     let mut lines =
         text.lines().filter(|line| line.bytes().any(|it| it.is_ascii_alphanumeric())).peekable();
     let rows = lines.next_if(|line| !line.contains(['|', '\t']) && !is_step(line.trim()));

@@ -1,158 +1,175 @@
 //! A database node: maps scripted sessions and named rows onto the isolation engine. Workload
 //! requests are handled in `serve`.
 
-use super::level::Book;
-use super::load::INSERTS_MAX;
-use super::machine::{Held, Kept, Process, Setting, Write};
-use super::message::{Back, Came, Note, Outcome, Row, Story, Trouble, Written};
-use super::serve::Served;
-use super::spec::{NAMED_MAX, ROWS_MAX};
-use super::step::{Deed, Rows, Snapshot, Step};
+use super::level::DatabaseProduct;
+use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
+use super::message::{
+    AccessLog, DatabaseEvent, NamedRow, SavepointRollback, StepError, StepOutcome, StepResult,
+    WrittenVersion,
+};
+use super::serve::ClientConnection;
+use super::spec::{MAX_NAMED_ROWS, MAX_ROWS};
+use super::step::{RowPredicate, SessionCommand, SessionStep, SnapshotChoice};
+use super::workload::MAX_INSERTS;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_base::machine::Turn;
+use shardlab_base::machine::Context;
 use shardlab_isolation::Statement;
 use shardlab_isolation::{
-    self as isolation, Answer, Engine, Failure, Filter, Key, KeySet, Label, Level, Point,
+    self as isolation, Engine, Filter, IsolationLevel, Key, KeySet, SavepointName, SavepointOp,
+    StatementOutput, TxnError,
 };
-use shardlab_isolation::{ReadOnly, Timestamp, Touch, TransactionId};
+use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId};
 
 #[derive(Clone, Debug)]
 struct Session {
     name: Arc<str>,
     transaction: Option<TransactionId>,
-    last: Option<TransactionId>,
+    previous_txn: Option<TransactionId>,
     /// The first transaction since the last commit. Retries inherit its age.
-    first_try: Option<TransactionId>,
-    waits: Option<Step>,
+    first_attempt: Option<TransactionId>,
+    blocked_step: Option<SessionStep>,
     /// Steps submitted while blocked.
-    line: VecDeque<Step>,
+    queue: VecDeque<SessionStep>,
     /// The database restarted since the session connected.
-    gone: bool,
+    disconnected: bool,
 }
 
 #[derive(Clone, Debug)]
 pub struct Database {
-    book: Book,
-    pub(super) level: Level,
+    product: DatabaseProduct,
+    pub(super) level: IsolationLevel,
     pub(super) engine: Engine,
     /// Indexed by key.
-    names: Vec<Arc<str>>,
+    row_names: Vec<Arc<str>>,
     /// Indexed by savepoint label.
-    points: Vec<Arc<str>>,
+    savepoint_names: Vec<Arc<str>>,
     sessions: Vec<Session>,
     /// The session of each transaction.
     owners: BTreeMap<TransactionId, Arc<str>>,
     /// Workload clients by node and client ID.
-    pub(super) served: BTreeMap<(NodeId, u32), Served>,
+    pub(super) clients: BTreeMap<(NodeId, u32), ClientConnection>,
     /// The workload client of each transaction that the engine still tracks.
-    pub(super) askers: BTreeMap<TransactionId, u32>,
+    pub(super) client_ids: BTreeMap<TransactionId, u32>,
     /// Accesses since the last reported workload commit. `None` without a workload.
-    pub(super) story: Option<Story>,
+    pub(super) access_log: Option<AccessLog>,
     /// Planted bug: acknowledge commits before they are durable.
-    pub(super) early: bool,
+    pub(super) early_ack: bool,
     /// Write a commit record even for read-only transactions.
-    pub(super) confirms: bool,
+    pub(super) log_read_only: bool,
     /// Unknown sessions may have been connected before the restart.
-    ran: bool,
-    hybrid: bool,
+    has_restarted: bool,
+    hybrid_clock: bool,
 }
 
-pub(super) type Out<'t, 'a> = &'t mut Turn<'a, Process>;
+pub(super) type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl Database {
-    pub(super) fn boot(setting: &Setting, held: &Held, turn: Out<'_, '_>) -> Self {
-        let kept = held.rows.iter().map(|(name, value)| (name.clone(), *value));
-        let rows: Vec<(Arc<str>, i64)> =
-            if held.ran { kept.collect() } else { setting.rows.iter().cloned().collect() };
+    pub(super) fn boot(
+        db_config: &DatabaseConfig,
+        durable: &DatabaseDisk,
+        ctx: Ctx<'_, '_>,
+    ) -> Self {
+        let stored = durable.rows.iter().map(|(name, value)| (name.clone(), *value));
+        let rows: Vec<(Arc<str>, i64)> = if durable.initialized {
+            stored.collect()
+        } else {
+            db_config.rows.iter().cloned().collect()
+        };
         let mut engine = Engine::new((0..).zip(&rows).map(|(key, (_, value))| (key, *value)));
-        engine.keep_statements();
-        engine.make(setting.bugs);
-        engine.handle(setting.deadlocks);
-        if setting.hybrid && held.ran {
+        engine.enable_conflict_reports();
+        engine.set_bugs(db_config.bugs);
+        engine.set_deadlock_policy(db_config.deadlocks);
+        if db_config.hybrid_clock && durable.initialized {
             // Only the newest versions were persisted, so earlier snapshots are unavailable.
-            engine.observe(Timestamp::at_wall(turn.wall.0));
-            engine.collect();
+            engine.observe(Timestamp::at_wall(ctx.wall.0));
+            engine.collect_garbage();
         }
-        if !held.ran {
+        if !durable.initialized {
             let rows = rows.iter().map(|(name, value)| (name.clone(), Some(*value)));
-            turn.save(Write::Rows(Kept(rows.collect())));
+            ctx.persist(DatabaseWrite::Rows(CommitBatch(rows.collect())));
         }
         let names: Vec<Arc<str>> = rows.into_iter().map(|(name, _)| name).collect();
-        let Setting { book, level, early, confirms, .. } = *setting;
-        let (sessions, owners, served) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
-        let (ran, story) = (held.ran, setting.is_busy.then(Story::default));
-        let points = Vec::new();
+        let DatabaseConfig { product, level, early_ack, log_read_only, .. } = *db_config;
+        let (sessions, owners, clients) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let (has_restarted, access_log) =
+            (durable.initialized, db_config.has_workload.then(AccessLog::default));
+        let savepoint_names = Vec::new();
         let database = Self {
-            book,
+            product,
             level,
             engine,
-            names,
-            points,
+            row_names: names,
+            savepoint_names,
             sessions,
             owners,
-            served,
-            askers: BTreeMap::new(),
-            story,
-            early,
-            confirms,
-            ran,
-            hybrid: setting.hybrid,
+            clients,
+            client_ids: BTreeMap::new(),
+            access_log,
+            early_ack,
+            log_read_only,
+            has_restarted,
+            hybrid_clock: db_config.hybrid_clock,
         };
         let versions = database.engine.versions().into_iter();
-        let written = versions.map(|(key, version, value)| Written {
-            row: database.name(key),
+        let written = versions.map(|(key, version, value)| WrittenVersion {
+            row: database.row_name(key),
             version,
             value: Some(value),
         });
-        turn.note(Note::Opened(written.collect()));
+        ctx.trace(DatabaseEvent::Opened(written.collect()));
         database
     }
 
     /// The committed rows.
     pub fn rows(&self) -> impl Iterator<Item = (&Arc<str>, i64)> {
         let rows = self.engine.rows().into_iter();
-        rows.filter_map(|(key, value)| Some((self.names.get(usize::try_from(key).ok()?)?, value)))
+        rows.filter_map(|(key, value)| {
+            Some((self.row_names.get(usize::try_from(key).ok()?)?, value))
+        })
     }
 
     /// Each session's name, whether it is in a transaction, and its blocked step.
-    pub fn sessions(&self) -> impl Iterator<Item = (&Arc<str>, bool, Option<&Step>)> {
-        self.sessions.iter().map(|it| (&it.name, it.transaction.is_some(), it.waits.as_ref()))
+    pub fn sessions(&self) -> impl Iterator<Item = (&Arc<str>, bool, Option<&SessionStep>)> {
+        self.sessions
+            .iter()
+            .map(|it| (&it.name, it.transaction.is_some(), it.blocked_step.as_ref()))
     }
 
-    pub(super) fn name(&self, key: Key) -> Arc<str> {
-        let name = usize::try_from(key).ok().and_then(|at| self.names.get(at));
+    pub(super) fn row_name(&self, key: Key) -> Arc<str> {
+        let name = usize::try_from(key).ok().and_then(|index| self.row_names.get(index));
         name.cloned().unwrap_or_default()
     }
 
     /// The key of a row name, allocated if new. `None` at the row limit.
-    pub(super) fn key(&mut self, name: &Arc<str>) -> Option<Key> {
-        if let Some(at) = self.names.iter().position(|known| known == name) {
-            return Some(at as Key);
+    pub(super) fn intern_key(&mut self, name: &Arc<str>) -> Option<Key> {
+        if let Some(index) = self.row_names.iter().position(|known| known == name) {
+            return Some(index as Key);
         }
-        let room = ROWS_MAX + if self.story.is_some() { INSERTS_MAX } else { 0 };
-        (self.names.len() < room).then(|| {
-            self.names.push(name.clone());
-            self.names.len() as Key - 1
+        let capacity = MAX_ROWS + if self.access_log.is_some() { MAX_INSERTS } else { 0 };
+        (self.row_names.len() < capacity).then(|| {
+            self.row_names.push(name.clone());
+            self.row_names.len() as Key - 1
         })
     }
 
-    fn filter(&mut self, rows: &Rows) -> Option<Filter> {
+    fn filter(&mut self, rows: &RowPredicate) -> Option<Filter> {
         Some(match rows {
-            Rows::All => Filter::All,
-            Rows::Value(value) => Filter::Value(*value),
-            Rows::Multiple(of) => Filter::Multiple(*of),
-            Rows::Named(names) => match names.as_slice() {
-                [name] => Filter::Key(self.key(name)?),
+            RowPredicate::All => Filter::All,
+            RowPredicate::Value(value) => Filter::Value(*value),
+            RowPredicate::MultipleOf(divisor) => Filter::Multiple(*divisor),
+            RowPredicate::Named(names) => match names.as_slice() {
+                [name] => Filter::Key(self.intern_key(name)?),
                 names => {
                     let mut keys = KeySet::default();
                     for name in names {
                         // A `KeySet` holds only the first `MAX_NAMED_ROWS` keys.
-                        let key = self.key(name).filter(|key| *key < NAMED_MAX as Key)?;
-                        keys = keys.and(key);
+                        let key =
+                            self.intern_key(name).filter(|key| *key < MAX_NAMED_ROWS as Key)?;
+                        keys = keys.with(key);
                     }
                     Filter::Keys(keys)
                 }
@@ -161,290 +178,338 @@ impl Database {
     }
 
     /// Translates a step for the engine. `None` for transaction control or at the row limit.
-    fn statement(&mut self, step: &Step) -> Option<Statement> {
+    fn statement(&mut self, step: &SessionStep) -> Option<Statement> {
         Some(match step {
-            Step::Read(rows, None) => Statement::Read(self.filter(rows)?),
-            Step::Read(rows, Some(busy)) => Statement::Lock(self.filter(rows)?, *busy),
-            Step::Write(rows, change) => Statement::Update(self.filter(rows)?, *change),
-            Step::Insert(name, value) => Statement::Insert(self.key(name)?, *value),
-            Step::Remove(rows) => Statement::Delete(self.filter(rows)?),
-            Step::Begin(_)
-            | Step::ReadOnly(..)
-            | Step::Commit
-            | Step::Abort
-            | Step::Savepoint(_)
-            | Step::RollbackTo(_)
-            | Step::Release(_) => return None,
+            SessionStep::Read(rows, None) => Statement::Read(self.filter(rows)?),
+            SessionStep::Read(rows, Some(wait_policy)) => {
+                Statement::Lock(self.filter(rows)?, *wait_policy)
+            }
+            SessionStep::Write(rows, change) => Statement::Update(self.filter(rows)?, *change),
+            SessionStep::Insert(name, value) => Statement::Insert(self.intern_key(name)?, *value),
+            SessionStep::Remove(rows) => Statement::Delete(self.filter(rows)?),
+            SessionStep::Begin(_)
+            | SessionStep::ReadOnly(..)
+            | SessionStep::Commit
+            | SessionStep::Abort
+            | SessionStep::Savepoint(_)
+            | SessionStep::RollbackTo(_)
+            | SessionStep::Release(_) => return None,
         })
     }
 
-    fn point(&mut self, step: &Step) -> Option<Point> {
-        let (name, point): (_, fn(Label) -> Point) = match step {
-            Step::Savepoint(name) => (name, Point::Set),
-            Step::RollbackTo(name) => (name, Point::Back),
-            Step::Release(name) => (name, Point::Release),
+    fn savepoint_op(&mut self, step: &SessionStep) -> Option<SavepointOp> {
+        let (name, point): (_, fn(SavepointName) -> SavepointOp) = match step {
+            SessionStep::Savepoint(name) => (name, SavepointOp::Set),
+            SessionStep::RollbackTo(name) => (name, SavepointOp::RollbackTo),
+            SessionStep::Release(name) => (name, SavepointOp::Release),
             _ => return None,
         };
-        let known = self.points.iter().position(|known| known == name);
-        let at = known.unwrap_or_else(|| {
-            self.points.push(name.clone());
-            self.points.len() - 1
+        let known = self.savepoint_names.iter().position(|known| known == name);
+        let index = known.unwrap_or_else(|| {
+            self.savepoint_names.push(name.clone());
+            self.savepoint_names.len() - 1
         });
-        Some(point(at as Label))
+        Some(point(index as SavepointName))
     }
 
-    fn session(&mut self, name: &Arc<str>) -> usize {
-        if let Some(at) = self.sessions.iter().position(|session| session.name == *name) {
-            return at;
+    fn session_index(&mut self, name: &Arc<str>) -> usize {
+        if let Some(index) = self.sessions.iter().position(|session| session.name == *name) {
+            return index;
         }
-        let (name, gone) = (name.clone(), self.ran);
-        let (transaction, last, waits, line) = (None, None, None, VecDeque::new());
-        self.sessions.push(Session { name, transaction, last, first_try: None, waits, line, gone });
+        let (name, disconnected) = (name.clone(), self.has_restarted);
+        let (transaction, previous_txn, blocked_step, queue) = (None, None, None, VecDeque::new());
+        self.sessions.push(Session {
+            name,
+            transaction,
+            previous_txn,
+            first_attempt: None,
+            blocked_step,
+            queue,
+            disconnected,
+        });
         self.sessions.len() - 1
     }
 
-    pub(super) fn of(&self, id: TransactionId) -> Arc<str> {
+    pub(super) fn owner_name(&self, id: TransactionId) -> Arc<str> {
         self.owners.get(&id).cloned().unwrap_or_else(|| "a client".into())
     }
 
-    fn begin(&mut self, at: usize, level: Level) -> TransactionId {
-        let id = match self.sessions[at].last {
-            Some(last) => self.engine.begin_after(last, level),
+    fn begin(&mut self, index: usize, level: IsolationLevel) -> TransactionId {
+        let id = match self.sessions[index].previous_txn {
+            Some(previous_txn) => self.engine.begin_after(previous_txn, level),
             None => self.engine.begin(level),
         };
-        self.adopt(at, id)
+        self.attach(index, id)
     }
 
     fn begin_read_only(
         &mut self,
-        at: usize,
-        level: Level,
-        snapshot: Snapshot,
-    ) -> Result<Level, Trouble> {
-        let how = match (snapshot, self.hybrid) {
-            (Snapshot::Now, _) => ReadOnly::Now,
-            (Snapshot::Deferrable, _) => ReadOnly::Deferrable,
-            (Snapshot::AtCommit(count), false) => ReadOnly::AsOf(Timestamp::after_commits(count)),
-            (Snapshot::AtTime(time), true) => ReadOnly::AsOf(Timestamp::at_wall(time)),
-            (Snapshot::AtCommit(_) | Snapshot::AtTime(_), _) => return Err(Trouble::Timestamps),
+        index: usize,
+        level: IsolationLevel,
+        snapshot: SnapshotChoice,
+    ) -> Result<IsolationLevel, StepError> {
+        let kind = match (snapshot, self.hybrid_clock) {
+            (SnapshotChoice::Now, _) => ReadOnlyMode::Now,
+            (SnapshotChoice::Deferrable, _) => ReadOnlyMode::Deferrable,
+            (SnapshotChoice::AtCommit(count), false) => {
+                ReadOnlyMode::AsOf(Timestamp::after_commits(count))
+            }
+            (SnapshotChoice::AtTime(time), true) => ReadOnlyMode::AsOf(Timestamp::at_wall(time)),
+            (SnapshotChoice::AtCommit(_) | SnapshotChoice::AtTime(_), _) => {
+                return Err(StepError::WrongTimestampKind);
+            }
         };
-        let id = self.engine.begin_read_only(level, how).map_err(|_| Trouble::NoSnapshot)?;
-        self.adopt(at, id);
+        let id = self.engine.begin_read_only(level, kind).map_err(|_| StepError::NoSnapshot)?;
+        self.attach(index, id);
         Ok(level)
     }
 
-    pub(super) fn tick(&mut self, turn: Out<'_, '_>) {
-        if self.hybrid {
-            self.engine.observe(Timestamp::at_wall(turn.wall.0));
+    pub(super) fn observe_clock(&mut self, ctx: Ctx<'_, '_>) {
+        if self.hybrid_clock {
+            self.engine.observe(Timestamp::at_wall(ctx.wall.0));
         }
     }
 
     /// Makes `id` the session's current transaction.
-    fn adopt(&mut self, at: usize, id: TransactionId) -> TransactionId {
-        self.engine.keep_age(id, *self.sessions[at].first_try.get_or_insert(id));
-        self.owners.insert(id, self.sessions[at].name.clone());
-        self.sessions[at].transaction = Some(id);
+    fn attach(&mut self, index: usize, id: TransactionId) -> TransactionId {
+        self.engine.inherit_age(id, *self.sessions[index].first_attempt.get_or_insert(id));
+        self.owners.insert(id, self.sessions[index].name.clone());
+        self.sessions[index].transaction = Some(id);
         id
     }
 
     /// Registers a session that is known to be new.
-    pub(super) fn greet(&mut self, name: &Arc<str>) {
-        let at = self.session(name);
-        self.sessions[at].gone = false;
+    pub(super) fn connect(&mut self, name: &Arc<str>) {
+        let index = self.session_index(name);
+        self.sessions[index].disconnected = false;
     }
 
     /// Queues a step, which runs as soon as its session is unblocked.
-    pub(super) fn ask(&mut self, deed: &Deed, turn: Out<'_, '_>) {
-        self.tick(turn);
-        let at = self.session(&deed.session);
-        self.sessions[at].line.push_back(deed.step.clone());
-        self.go_on(turn);
+    pub(super) fn on_command(&mut self, command: &SessionCommand, ctx: Ctx<'_, '_>) {
+        self.observe_clock(ctx);
+        let index = self.session_index(&command.session);
+        self.sessions[index].queue.push_back(command.step.clone());
+        self.run_ready(ctx);
     }
 
     /// Resumes unblocked statements and runs queued steps until none can proceed.
-    pub(super) fn go_on(&mut self, turn: Out<'_, '_>) {
+    pub(super) fn run_ready(&mut self, ctx: Ctx<'_, '_>) {
         loop {
-            while let Some((id, came)) = self.engine.go_on() {
-                let client = self.served.iter().find(|(_, it)| it.id == Some(id));
-                if let Some((who, _)) = client {
-                    self.answer(*who, id, came, turn);
+            while let Some((id, result)) = self.engine.resume_next() {
+                let client = self.clients.iter().find(|(_, it)| it.txn == Some(id));
+                if let Some((client_key, _)) = client {
+                    self.respond(*client_key, id, result, ctx);
                     continue;
                 }
                 let waited = |it: &Session| it.transaction == Some(id);
-                let Some(at) = self.sessions.iter().position(waited) else { continue };
-                if let Some(step) = self.sessions[at].waits.take() {
-                    let came = self.came(came);
-                    self.tell(at, (step, came, None), turn);
+                let Some(index) = self.sessions.iter().position(waited) else { continue };
+                if let Some(step) = self.sessions[index].blocked_step.take() {
+                    let result = self.to_step_result(result);
+                    self.report(index, (step, result, None), ctx);
                 }
             }
-            let free = |it: &Session| it.waits.is_none() && !it.line.is_empty();
-            let Some(at) = self.sessions.iter().position(free) else { return };
-            if let Some(step) = self.sessions[at].line.pop_front() {
-                self.perform(at, step, turn);
+            let is_ready = |it: &Session| it.blocked_step.is_none() && !it.queue.is_empty();
+            let Some(index) = self.sessions.iter().position(is_ready) else { return };
+            if let Some(step) = self.sessions[index].queue.pop_front() {
+                self.execute_step(index, step, ctx);
             }
         }
     }
 
-    fn perform(&mut self, at: usize, step: Step, turn: Out<'_, '_>) {
-        let session = &mut self.sessions[at];
-        if core::mem::take(&mut session.gone)
-            && !matches!(step, Step::Begin(_) | Step::ReadOnly(..))
+    fn execute_step(&mut self, index: usize, step: SessionStep, ctx: Ctx<'_, '_>) {
+        let session = &mut self.sessions[index];
+        if core::mem::take(&mut session.disconnected)
+            && !matches!(step, SessionStep::Begin(_) | SessionStep::ReadOnly(..))
         {
-            return self.tell(at, (step, Came::Failed(Trouble::Gone), None), turn);
+            return self.report(
+                index,
+                (step, StepResult::Failed(StepError::ConnectionLost), None),
+                ctx,
+            );
         }
         let open = session.transaction;
-        let (came, begins) = match (&step, open) {
-            (Step::Begin(_) | Step::ReadOnly(..), Some(_)) => (Came::Failed(Trouble::Begun), None),
-            (Step::Commit | Step::Abort | Step::RollbackTo(_), None) => {
-                (Came::Failed(Trouble::Nothing), None)
+        let (result, begin_level) = match (&step, open) {
+            (SessionStep::Begin(_) | SessionStep::ReadOnly(..), Some(_)) => {
+                (StepResult::Failed(StepError::AlreadyInTransaction), None)
             }
-            (Step::Begin(level), None) => {
-                match level.map_or(Some(self.level), |word| self.book.level(word)) {
+            (SessionStep::Commit | SessionStep::Abort | SessionStep::RollbackTo(_), None) => {
+                (StepResult::Failed(StepError::NoTransaction), None)
+            }
+            (SessionStep::Begin(level), None) => {
+                match level.map_or(Some(self.level), |keyword| self.product.level(keyword)) {
                     Some(level) => {
-                        self.begin(at, level);
-                        (Came::Begun, Some(level))
+                        self.begin(index, level);
+                        (StepResult::Begun, Some(level))
                     }
-                    None => (Came::Failed(Trouble::Level), None),
+                    None => (StepResult::Failed(StepError::UnsupportedLevel), None),
                 }
             }
-            (Step::ReadOnly(level, snapshot), None) => {
-                let level = level.map_or(Some(self.level), |word| self.book.level(word));
+            (SessionStep::ReadOnly(level, snapshot), None) => {
+                let level = level.map_or(Some(self.level), |keyword| self.product.level(keyword));
                 match level
-                    .ok_or(Trouble::Level)
-                    .and_then(|it| self.begin_read_only(at, it, *snapshot))
+                    .ok_or(StepError::UnsupportedLevel)
+                    .and_then(|it| self.begin_read_only(index, it, *snapshot))
                 {
-                    Ok(level) => (Came::Begun, Some(level)),
-                    Err(why) => (Came::Failed(why), None),
+                    Ok(level) => (StepResult::Begun, Some(level)),
+                    Err(reason) => (StepResult::Failed(reason), None),
                 }
             }
-            (Step::Commit, Some(id)) => {
-                let came = self.engine.commit(id);
-                (self.came(came), None)
+            (SessionStep::Commit, Some(id)) => {
+                let result = self.engine.commit(id);
+                (self.to_step_result(result), None)
             }
-            (Step::Abort, Some(id)) => {
+            (SessionStep::Abort, Some(id)) => {
                 self.engine.abort(id);
-                (Came::Ended(false), None)
+                (StepResult::Ended(false), None)
             }
             (_, open) => {
-                let (id, begins) = match open {
+                let (id, begin_level) = match open {
                     Some(id) => (id, None),
-                    None => (self.begin(at, self.level), Some(self.level)),
+                    None => (self.begin(index, self.level), Some(self.level)),
                 };
-                match (self.point(&step), self.statement(&step)) {
+                match (self.savepoint_op(&step), self.statement(&step)) {
                     (Some(point), _) => {
-                        let came = self.engine.mark(id, point);
-                        (self.came(came), begins)
+                        let result = self.engine.savepoint(id, point);
+                        (self.to_step_result(result), begin_level)
                     }
                     (None, Some(statement)) => {
-                        let came = self.engine.execute(id, statement);
-                        (self.came(came), begins)
+                        let result = self.engine.execute(id, statement);
+                        (self.to_step_result(result), begin_level)
                     }
-                    (None, None) => (Came::Failed(Trouble::Full), begins),
+                    (None, None) => (StepResult::Failed(StepError::TooManyRows), begin_level),
                 }
             }
         };
-        self.tell(at, (step, came, begins), turn);
+        self.report(index, (step, result, begin_level), ctx);
     }
 
-    fn came(&self, step: isolation::Step) -> Came {
+    fn to_step_result(&self, step: isolation::StatementStatus) -> StepResult {
         match step {
-            isolation::Step::Done(Answer::Rows(rows)) => {
-                let row = |(key, value): (Key, i64)| Row { name: self.name(key), value };
-                Came::Rows(rows.into_iter().map(row).collect())
+            isolation::StatementStatus::Done(StatementOutput::Rows(rows)) => {
+                let row = |(key, value): (Key, i64)| NamedRow { name: self.row_name(key), value };
+                StepResult::Rows(rows.into_iter().map(row).collect())
             }
-            isolation::Step::Done(Answer::Changed(count)) => Came::Changed(count),
-            isolation::Step::Done(Answer::Ended(kept)) => Came::Ended(kept),
-            isolation::Step::Done(Answer::Marked) => Came::Marked,
-            isolation::Step::Waits(other) => Came::Waits(self.of(other)),
-            isolation::Step::Failed(why) => Came::Failed(match why {
-                Failure::Updated(by) => Trouble::Updated(self.of(by)),
-                Failure::Dependencies => Trouble::Dependencies,
-                Failure::Deadlock => Trouble::Deadlock,
-                Failure::Wounded(by) => Trouble::Wounded(self.of(by)),
-                Failure::Died(by) => Trouble::Died(self.of(by)),
-                Failure::ReadOnly => Trouble::ReadOnly,
-                Failure::NoSnapshot => Trouble::NoSnapshot,
-                Failure::Exists => Trouble::Exists,
-                Failure::Locked(by) => Trouble::Locked(self.of(by)),
-                Failure::NoSavepoint => Trouble::NoSavepoint,
-                Failure::Aborted | Failure::Busy => Trouble::Aborted,
+            isolation::StatementStatus::Done(StatementOutput::Changed(count)) => {
+                StepResult::Changed(count)
+            }
+            isolation::StatementStatus::Done(StatementOutput::Ended(committed)) => {
+                StepResult::Ended(committed)
+            }
+            isolation::StatementStatus::Done(StatementOutput::Savepoint) => StepResult::Savepoint,
+            isolation::StatementStatus::Blocked(other) => {
+                StepResult::Blocked(self.owner_name(other))
+            }
+            isolation::StatementStatus::Failed(reason) => StepResult::Failed(match reason {
+                TxnError::ConcurrentUpdate(by) => StepError::ConcurrentUpdate(self.owner_name(by)),
+                TxnError::SerializationFailure => StepError::SerializationFailure,
+                TxnError::Deadlock => StepError::Deadlock,
+                TxnError::Wounded(by) => StepError::Wounded(self.owner_name(by)),
+                TxnError::Died(by) => StepError::Died(self.owner_name(by)),
+                TxnError::ReadOnly => StepError::ReadOnly,
+                TxnError::NoSnapshot => StepError::NoSnapshot,
+                TxnError::Exists => StepError::DuplicateKey,
+                TxnError::Locked(by) => StepError::Locked(self.owner_name(by)),
+                TxnError::NoSavepoint => StepError::NoSavepoint,
+                TxnError::Aborted | TxnError::Busy => StepError::Aborted,
             }),
         }
     }
 
     /// Emits a step's result once all commits so far are durable.
-    fn tell(&mut self, at: usize, step: (Step, Came, Option<Level>), turn: Out<'_, '_>) {
-        let (step, came, begins) = step;
-        let (mut seen, mut wrote, mut back) = (None, Vec::new(), Vec::new());
-        let accesses = self.engine.accesses();
-        let own = match &mut self.story {
-            Some(story) => {
-                story.accesses.extend(accesses);
+    fn report(
+        &mut self,
+        index: usize,
+        step: (SessionStep, StepResult, Option<IsolationLevel>),
+        ctx: Ctx<'_, '_>,
+    ) {
+        let (step, result, begin_level) = step;
+        let (mut seen, mut writes, mut undone) = (None, Vec::new(), Vec::new());
+        let accesses = self.engine.take_accesses();
+        let session_accesses = match &mut self.access_log {
+            Some(access_log) => {
+                access_log.accesses.extend(accesses);
                 Vec::new()
             }
             None => accesses,
         };
-        for access in own {
-            match access.what {
-                Touch::Looked(_, versions) => {
+        for access in session_accesses {
+            match access.kind {
+                AccessKind::Read(_, versions) => {
                     let named =
-                        versions.into_iter().map(|(key, version)| (self.name(key), version));
+                        versions.into_iter().map(|(key, version)| (self.row_name(key), version));
                     seen = Some(named.collect());
                 }
-                Touch::TookBack(key, version) => back.push((self.name(key), version)),
-                Touch::Wrote(key, version, value) => {
-                    wrote.push(Written { row: self.name(key), version, value });
+                AccessKind::Undo(key, version) => undone.push((self.row_name(key), version)),
+                AccessKind::Write(key, version, value) => {
+                    writes.push(WrittenVersion { row: self.row_name(key), version, value });
                 }
             }
         }
-        let session = &mut self.sessions[at];
+        let session = &mut self.sessions[index];
         let transaction = session.transaction;
         let open = transaction.is_some_and(|id| self.engine.is_open(id));
-        let is_last = matches!(step, Step::Commit | Step::Abort);
-        let ends = matches!(came, Came::Failed(_)) && transaction.is_some() && !open;
-        if let (Some(story), Some(id), true) = (&mut self.story, transaction, is_last || ends) {
-            story.ended.push((id, came == Came::Ended(true)));
+        let is_last = matches!(step, SessionStep::Commit | SessionStep::Abort);
+        let aborts_txn = matches!(result, StepResult::Failed(_)) && transaction.is_some() && !open;
+        if let (Some(access_log), Some(id), true) =
+            (&mut self.access_log, transaction, is_last || aborts_txn)
+        {
+            access_log.ended.push((id, result == StepResult::Ended(true)));
         }
         if is_last {
-            session.last = session.transaction.take();
-            session.first_try.take_if(|_| came == Came::Ended(true));
+            session.previous_txn = session.transaction.take();
+            session.first_attempt.take_if(|_| result == StepResult::Ended(true));
         }
-        if matches!(came, Came::Waits(_)) {
-            session.waits = Some(step.clone());
+        if matches!(result, StepResult::Blocked(_)) {
+            session.blocked_step = Some(step.clone());
         }
         let name = session.name.clone();
-        let back = (!back.is_empty()).then(|| Back { session: name.clone(), versions: back });
-        let back = back.map(|back| Note::TookBack(Rc::new(back)));
-        let written = match (transaction, &came) {
-            (Some(id), Came::Ended(true)) => self.engine.written(id),
+        let undone = (!undone.is_empty())
+            .then(|| SavepointRollback { session: name.clone(), versions: undone });
+        let undone = undone.map(|undone| DatabaseEvent::RolledBack(Rc::new(undone)));
+        let written = match (transaction, &result) {
+            (Some(id), StepResult::Ended(true)) => self.engine.write_set(id),
             _ => Vec::new(),
         };
-        let kept: Vec<_> =
-            written.into_iter().map(|(key, value)| (self.name(key), value)).collect();
-        if self.story.is_some() {
+        let write_set: Vec<_> =
+            written.into_iter().map(|(key, value)| (self.row_name(key), value)).collect();
+        if self.access_log.is_some() {
             // With a workload, individual versions are not reported, only the committed values.
-            let left = |(name, value): &(Arc<str>, _)| (name.clone(), *value);
-            let left = kept.iter().map(left);
-            wrote.extend(left.map(|(row, value)| Written { row, version: 0, value }));
+            let final_values = |(name, value): &(Arc<str>, _)| (name.clone(), *value);
+            let final_values = write_set.iter().map(final_values);
+            writes.extend(final_values.map(|(row, value)| WrittenVersion {
+                row,
+                version: 0,
+                value,
+            }));
         }
-        let saves = !kept.is_empty() || self.confirms && came == Came::Ended(true);
-        let failed = transaction.filter(|_| matches!(came, Came::Failed(_)));
-        let met = failed.and_then(|id| self.met(id)).unwrap_or_default();
+        let needs_write =
+            !write_set.is_empty() || self.log_read_only && result == StepResult::Ended(true);
+        let failed = transaction.filter(|_| matches!(result, StepResult::Failed(_)));
+        let conflict = failed.and_then(|id| self.describe_conflict(id)).unwrap_or_default();
         let transaction = transaction.map(|id| id.0);
-        let outcome =
-            Outcome { session: name, transaction, begins, step, came, ends, seen, wrote, met };
-        let note = Note::Did(Rc::new(outcome));
-        if self.early {
-            turn.note(note.clone());
-            back.iter().for_each(|note| turn.note(note.clone()));
+        let outcome = StepOutcome {
+            session: name,
+            transaction,
+            begin_level,
+            step,
+            result,
+            aborts_txn,
+            examined: seen,
+            writes,
+            conflict,
+        };
+        let event = DatabaseEvent::StepExecuted(Rc::new(outcome));
+        if self.early_ack {
+            ctx.trace(event.clone());
+            undone.iter().for_each(|event| ctx.trace(event.clone()));
         }
-        if saves {
-            turn.save(Write::Rows(Kept(kept)));
+        if needs_write {
+            ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
         }
-        if !self.early {
-            turn.fence();
-            turn.note(note);
-            back.into_iter().for_each(|note| turn.note(note));
+        if !self.early_ack {
+            ctx.fence();
+            ctx.trace(event);
+            undone.into_iter().for_each(|event| ctx.trace(event));
         }
     }
 }

@@ -1,126 +1,143 @@
 //! Explanations for the UI: abort causes, locks, version visibility and dependency edges.
 
 use super::database::Database;
-use super::fact::{DatabaseFact, StepFact, VersionFact};
-use super::history::Fate;
-use super::message::Met;
-use super::spec::NAMED_MAX;
-use super::step::{Rows, Step};
-use super::verdict::looked_for;
-use super::{Dependence, Link};
+use super::fact::{DatabaseView, RowVersionView, SessionStepView};
+use super::history::TransactionStatus;
+use super::message::ConflictDetail;
+use super::spec::MAX_NAMED_ROWS;
+use super::step::{RowPredicate, SessionStep};
+use super::verdict::predicate_of;
+use super::{DependencyEdge, DependencyKind};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::number::many;
-use shardlab_isolation::{Filter, Holding, Key, Mode, On, Statement, TransactionId};
+use shardlab_base::number::pluralize;
+use shardlab_isolation::{Filter, Key, LockInfo, LockMode, LockTarget, Statement, TransactionId};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct LockFact {
+pub struct SessionLockView {
     pub session: Arc<str>,
     /// A row, or a gap.
-    pub on: String,
+    pub target: String,
     /// `shared`, `update` or `exclusive`.
     pub mode: &'static str,
     pub granted: bool,
 }
 
 impl Database {
-    fn text(&self, statement: Statement) -> String {
+    fn format_statement(&self, statement: Statement) -> String {
         if let Statement::Read(Filter::Range(first, count)) = statement {
-            return format!("read {} from {}", many(count, "row"), self.name(first));
+            return format!("read {} from {}", pluralize(count, "row"), self.row_name(first));
         }
         let rows = |filter: Filter| match filter {
-            Filter::All => Rows::All,
-            Filter::Value(value) => Rows::Value(value),
-            Filter::Multiple(of) => Rows::Multiple(of),
-            Filter::Key(key) => Rows::Named(Vec::from([self.name(key)])),
+            Filter::All => RowPredicate::All,
+            Filter::Value(value) => RowPredicate::Value(value),
+            Filter::Multiple(of) => RowPredicate::MultipleOf(of),
+            Filter::Key(key) => RowPredicate::Named(Vec::from([self.row_name(key)])),
             Filter::Keys(_) | Filter::Range(..) => {
-                let keys = (0..NAMED_MAX as Key).filter(|key| filter.is_about(*key));
-                Rows::Named(keys.map(|key| self.name(key)).collect())
+                let keys = (0..MAX_NAMED_ROWS as Key).filter(|key| filter.covers_key(*key));
+                RowPredicate::Named(keys.map(|key| self.row_name(key)).collect())
             }
         };
         let step = match statement {
-            Statement::Read(filter) => Step::Read(rows(filter), None),
-            Statement::Lock(filter, busy) => Step::Read(rows(filter), Some(busy)),
-            Statement::Update(filter, change) => Step::Write(rows(filter), change),
-            Statement::Delete(filter) => Step::Remove(rows(filter)),
-            Statement::Insert(key, value) => Step::Insert(self.name(key), value),
+            Statement::Read(filter) => SessionStep::Read(rows(filter), None),
+            Statement::Lock(filter, wait_policy) => {
+                SessionStep::Read(rows(filter), Some(wait_policy))
+            }
+            Statement::Update(filter, change) => SessionStep::Write(rows(filter), change),
+            Statement::Delete(filter) => SessionStep::Remove(rows(filter)),
+            Statement::Insert(key, value) => SessionStep::Insert(self.row_name(key), value),
         };
         step.text()
     }
 
     /// The conflict that just aborted a transaction.
-    pub(super) fn met(&mut self, id: TransactionId) -> Option<Met> {
-        let clash = self.engine.clash(id)?;
-        let (own, theirs) = (self.text(clash.own), self.text(clash.theirs));
-        let client = self.askers.get(&clash.other).map(|it| format!("client {}", it + 1).into());
-        let (other, row) = (client.unwrap_or_else(|| self.of(clash.other)), self.name(clash.key));
+    pub(super) fn describe_conflict(&mut self, id: TransactionId) -> Option<ConflictDetail> {
+        let report = self.engine.take_conflict_report(id)?;
+        let (own, theirs) = (
+            self.format_statement(report.statement),
+            self.format_statement(report.other_statement),
+        );
+        let client =
+            self.client_ids.get(&report.other).map(|it| format!("client {}", it + 1).into());
+        let (other, row) =
+            (client.unwrap_or_else(|| self.owner_name(report.other)), self.row_name(report.key));
         let text = Some(format!("its \"{own}\" met {other}'s \"{theirs}\" on {row}").into());
-        let cycle = clash.cycle.iter().map(|(id, key)| (self.of(*id), self.name(*key))).collect();
-        Some(Met { text, cycle })
+        let cycle = report
+            .cycle
+            .iter()
+            .map(|(id, key)| (self.owner_name(*id), self.row_name(*key)))
+            .collect();
+        Some(ConflictDetail { text, cycle })
     }
 
-    pub(super) fn locks(&self) -> Vec<LockFact> {
-        let fact = |Holding { by, on, mode, granted }| {
+    pub(super) fn locks(&self) -> Vec<SessionLockView> {
+        let to_view = |LockInfo { txn: by, target: on, mode, granted }| {
             let on = match on {
-                On::Row(key) => self.name(key).to_string(),
-                On::New(key) => format!("the gap for {}", self.name(key)),
-                On::Gap(Key::MIN, Key::MAX) => String::from("the empty table"),
-                On::Gap(low, Key::MAX) => format!("the gap after {}", self.name(low)),
-                On::Gap(_, high) => format!("the gap before {}", self.name(high)),
+                LockTarget::Row(key) => self.row_name(key).to_string(),
+                LockTarget::InsertIntention(key) => format!("the gap for {}", self.row_name(key)),
+                LockTarget::Gap(Key::MIN, Key::MAX) => String::from("the empty table"),
+                LockTarget::Gap(low, Key::MAX) => format!("the gap after {}", self.row_name(low)),
+                LockTarget::Gap(_, high) => format!("the gap before {}", self.row_name(high)),
             };
             let mode = match mode {
-                Mode::Shared => "shared",
-                Mode::Announced => "update",
-                Mode::Exclusive => "exclusive",
+                LockMode::Shared => "shared",
+                LockMode::Update => "update",
+                LockMode::Exclusive => "exclusive",
             };
-            LockFact { session: self.of(by), on, mode, granted }
+            SessionLockView { session: self.owner_name(by), target: on, mode, granted }
         };
-        self.engine.holdings().into_iter().map(fact).collect()
+        self.engine.list_locks().into_iter().map(to_view).collect()
     }
 }
 
 /// The dependency graph of committed transactions: one edge per ordered pair, and whether it is
 /// part of an anomaly. Predicate anti-dependencies appear only in anomalies.
 #[must_use]
-pub fn dependencies(fact: &DatabaseFact) -> Vec<(Link, bool)> {
-    let mut all: Vec<(Link, bool)> = Vec::new();
-    let mut add = |link: Link, is_lit| {
+pub fn dependencies(db: &DatabaseView) -> Vec<(DependencyEdge, bool)> {
+    let mut edges: Vec<(DependencyEdge, bool)> = Vec::new();
+    let mut add = |link: DependencyEdge, in_anomaly| {
         if link.from != link.to
-            && all.iter().all(|(it, _)| (it.from, it.to) != (link.from, link.to))
+            && edges.iter().all(|(it, _)| (it.from, it.to) != (link.from, link.to))
         {
-            all.push((link, is_lit));
+            edges.push((link, in_anomaly));
         }
     };
-    for link in fact.findings.iter().flat_map(|it| &it.links) {
+    for link in db.findings.iter().flat_map(|it| &it.links) {
         add(link.clone(), true);
     }
-    for step in &fact.steps {
-        let own = step.transaction.filter(|it| fact.transactions[*it].fate == Fate::Committed);
-        for (places, how) in [
-            (&step.wrote, Dependence::Replaced),
-            (&step.read, Dependence::Read),
-            (&step.read, Dependence::Outdated),
+    for step in &db.steps {
+        let txn = step
+            .transaction
+            .filter(|it| db.transactions[*it].status == TransactionStatus::Committed);
+        for (positions, kind) in [
+            (&step.writes, DependencyKind::WriteWrite),
+            (&step.read, DependencyKind::WriteRead),
+            (&step.read, DependencyKind::ReadWrite),
         ] {
-            for (row, at) in places {
-                let (chain, version) = (&fact.rows[*row], &fact.rows[*row].versions[*at]);
-                let next = chain.versions[at + 1..].iter().find(|it| it.fate == Fate::Committed);
-                let ends = if how == Dependence::Read {
-                    version.by.zip(own)
+            for (row, at) in positions {
+                let (chain, version) = (&db.rows[*row], &db.rows[*row].versions[*at]);
+                let next = chain.versions[at + 1..]
+                    .iter()
+                    .find(|it| it.status == TransactionStatus::Committed);
+                let endpoints = if kind == DependencyKind::WriteRead {
+                    version.writer.zip(txn)
                 } else {
-                    own.zip(next.and_then(|it| it.by))
+                    txn.zip(next.and_then(|it| it.writer))
                 };
-                if let Some((from, to)) = ends.filter(|_| version.fate == Fate::Committed) {
+                if let Some((from, to)) =
+                    endpoints.filter(|_| version.status == TransactionStatus::Committed)
+                {
                     let source =
-                        version.by.filter(|by| ![from, to].contains(by)).map(|by| by as u32);
+                        version.writer.filter(|by| ![from, to].contains(by)).map(|by| by as u32);
                     let value = version.value.map(|it| it.to_string()).unwrap_or_default();
                     add(
-                        Link {
+                        DependencyEdge {
                             from: from as u32,
                             to: to as u32,
-                            how,
+                            kind,
                             key: chain.name.to_string(),
                             value,
                             source,
@@ -131,43 +148,45 @@ pub fn dependencies(fact: &DatabaseFact) -> Vec<(Link, bool)> {
             }
         }
     }
-    all
+    edges
 }
 
 /// Explains which version of each row a step read, and why newer ones were invisible.
 #[must_use]
-pub fn sources(fact: &DatabaseFact, place: usize) -> Vec<String> {
-    let Some(step) = fact.steps.get(place) else { return Vec::new() };
-    let now = step.until.unwrap_or(place as u32).max(place as u32);
-    let is_settled = |it: &VersionFact| it.settled.is_some_and(|settled| settled <= now);
-    let is_committed = |it: &VersionFact| is_settled(it) && it.fate == Fate::Committed;
-    let writer = |it: &VersionFact| it.by.map_or("", |by| &*fact.transactions[by].name);
+pub fn explain_reads(db: &DatabaseView, index: usize) -> Vec<String> {
+    let Some(step) = db.steps.get(index) else { return Vec::new() };
+    let now = step.until.unwrap_or(index as u32).max(index as u32);
+    let is_settled = |it: &RowVersionView| it.resolved_at.is_some_and(|settled| settled <= now);
+    let is_committed =
+        |it: &RowVersionView| is_settled(it) && it.status == TransactionStatus::Committed;
+    let writer = |it: &RowVersionView| it.writer.map_or("", |by| &*db.transactions[by].name);
     let source = |(row, at): &(usize, usize)| {
-        let chain = &fact.rows[*row];
-        let taken = &chain.versions[*at];
-        let whose = match taken.by {
+        let chain = &db.rows[*row];
+        let visible = &chain.versions[*at];
+        let origin = match visible.writer {
             None => String::from("the initial version"),
             by if by == step.transaction => String::from("its own write"),
-            _ if is_committed(taken) => format!("{}'s version", writer(taken)),
-            _ => format!("{}'s uncommitted version", writer(taken)),
+            _ if is_committed(visible) => format!("{}'s version", writer(visible)),
+            _ => format!("{}'s uncommitted version", writer(visible)),
         };
         let newer = || chain.versions[at + 1..].iter().rev().filter(|it| it.from <= now);
-        let passed = newer().find(|it| is_committed(it)).map(|it| {
-            match it.settled.is_some_and(|settled| settled > place as u32) {
+        let skipped = newer().find(|it| is_committed(it)).map(|it| {
+            match it.resolved_at.is_some_and(|settled| settled > index as u32) {
                 true => (it, "was committed while it waited"),
                 false => (it, "is newer than its snapshot"),
             }
         });
-        let passed =
-            passed.or_else(|| Some((newer().find(|it| !is_settled(it))?, "is not committed")));
-        let why = passed.filter(|(it, _)| it.by.is_some() && taken.by != step.transaction);
-        let why = why.map_or_else(String::new, |(it, why)| {
+        let skipped =
+            skipped.or_else(|| Some((newer().find(|it| !is_settled(it))?, "is not committed")));
+        let reason =
+            skipped.filter(|(it, _)| it.writer.is_some() && visible.writer != step.transaction);
+        let reason = reason.map_or_else(String::new, |(it, reason)| {
             let what = it.value.map_or_else(|| String::from("delete"), |value| value.to_string());
-            format!("; {}'s {what} {why}", writer(it))
+            format!("; {}'s {what} {reason}", writer(it))
         });
         match step.read.len() {
-            1 => format!("{whose}{why}"),
-            _ => format!("{}: {whose}{why}", chain.name),
+            1 => format!("{origin}{reason}"),
+            _ => format!("{}: {origin}{reason}", chain.name),
         }
     };
     step.read.iter().map(source).collect()
@@ -178,35 +197,32 @@ pub type Witness = (usize, Option<i64>);
 
 /// The steps behind a dependency edge: source, then target.
 #[must_use]
-pub fn witnesses(fact: &DatabaseFact, link: &Link) -> Option<[Witness; 2]> {
-    let row = fact.rows.iter().position(|row| *row.name == link.key)?;
-    let chain = &fact.rows[row];
+pub fn witnesses(db: &DatabaseView, link: &DependencyEdge) -> Option<[Witness; 2]> {
+    let row = db.rows.iter().position(|row| *row.name == link.key)?;
+    let chain = &db.rows[row];
     let version = |of: &[(usize, usize)]| of.iter().find(|(of, _)| *of == row).map(|(_, at)| *at);
-    let touched = |step: &StepFact, writes: bool| {
+    let touched = |step: &SessionStepView, writes: bool| {
         if writes {
-            return version(&step.wrote).filter(|_| step.step != Step::Commit).map(Some);
+            return version(&step.writes).filter(|_| step.step != SessionStep::Commit).map(Some);
         }
-        let rows = looked_for(&step.step)?;
-        (!matches!(rows, Rows::Named(names) if !names.contains(&chain.name)))
-            .then(|| version(&step.saw))
+        let rows = predicate_of(&step.step)?;
+        (!matches!(rows, RowPredicate::Named(names) if !names.contains(&chain.name)))
+            .then(|| version(&step.examined))
     };
-    let ends = |of: u32, writes: bool| {
-        let own = fact
-            .steps
-            .iter()
-            .enumerate()
-            .filter(move |(_, it)| it.transaction == Some(of as usize));
-        own.filter_map(move |(at, step)| Some((at, touched(step, writes)?)))
+    let endpoints = |of: u32, writes: bool| {
+        let steps =
+            db.steps.iter().enumerate().filter(move |(_, it)| it.transaction == Some(of as usize));
+        steps.filter_map(move |(at, step)| Some((at, touched(step, writes)?)))
     };
-    let (first_writes, second_writes) = match link.how {
-        Dependence::Replaced => (true, true),
-        Dependence::Read => (true, false),
-        Dependence::Outdated | Dependence::Appeared => (false, true),
-        Dependence::Later => return None,
+    let (first_writes, second_writes) = match link.kind {
+        DependencyKind::WriteWrite => (true, true),
+        DependencyKind::WriteRead => (true, false),
+        DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => (false, true),
+        DependencyKind::Order => return None,
     };
-    let both = ends(link.from, first_writes).rev().find_map(|first| {
+    let both = endpoints(link.from, first_writes).rev().find_map(|first| {
         let follows = |at: Option<usize>| if second_writes { first.1 < at } else { first.1 <= at };
-        Some([first, ends(link.to, second_writes).find(|(_, at)| follows(*at))?])
+        Some([first, endpoints(link.to, second_writes).find(|(_, at)| follows(*at))?])
     })?;
     Some(both.map(|(step, at)| (step, at.and_then(|at| chain.versions[at].value))))
 }

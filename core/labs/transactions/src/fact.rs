@@ -2,13 +2,13 @@
 
 use super::Process;
 use super::database::Database;
-use super::explain::LockFact;
-use super::history::{Fate, History};
+use super::explain::SessionLockView;
+use super::history::{History, TransactionStatus};
 use super::level;
-use super::machine::{Config, Held};
-use super::message::{Came, Met};
-use super::step::Step;
-use super::verdict::Finding;
+use super::machine::{Config, DatabaseDisk};
+use super::message::{ConflictDetail, StepResult};
+use super::step::SessionStep;
+use super::verdict::AnomalyFinding;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -17,32 +17,32 @@ use serde::Serialize;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_check::isolation::weakest;
 pub use shardlab_raft::Role;
-use shardlab_runtime::lab::{Site, View};
+use shardlab_runtime::lab::{ClusterView, LabView};
 
-fn listed<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
+fn format_rows<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
     let rows: Vec<String> = rows.map(|(name, value)| format!("{name} = {value}")).collect();
     if rows.is_empty() { String::from("no row") } else { rows.join(", ") }
 }
 
 /// A node's state as label-value pairs.
 #[must_use]
-pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let mut lines = Vec::new();
     let process = match process {
         Process::Database(database) => &**database,
         Process::Replica(replica) => {
             let raft = replica.raft();
-            let role = format!("{}, term {}", raft.role().word(), raft.term().0);
+            let role = format!("{}, term {}", raft.role().name(), raft.term().0);
             lines.push((String::from("Role"), role));
             let Some(database) = replica.database() else {
                 let rows = replica.table().rows.iter().map(|(name, value)| (name, *value));
-                lines.push((String::from("Committed"), listed(rows)));
+                lines.push((String::from("Committed"), format_rows(rows)));
                 return lines;
             };
             database
         }
         Process::Terminals(terminals) => {
-            let waiting = terminals.waiting().to_string();
+            let waiting = terminals.pending_steps().to_string();
             return Vec::from([(String::from("Steps that wait for an answer"), waiting)]);
         }
         Process::Clients(clients) => {
@@ -50,58 +50,60 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
             return Vec::from([(String::from("Clients that wait for an answer"), waiting)]);
         }
     };
-    lines.push((String::from("Committed"), listed(process.rows())));
-    for (name, is_open, waits) in process.sessions() {
-        let doing = match waits {
+    lines.push((String::from("Committed"), format_rows(process.rows())));
+    for (name, is_open, blocked_step) in process.sessions() {
+        let activity = match blocked_step {
             Some(step) => format!("waits, to {}", step.text()),
             None if is_open => String::from("is in a transaction"),
             None => String::from("is in no transaction"),
         };
-        lines.push((String::from(&**name), doing));
+        lines.push((String::from(&**name), activity));
     }
     lines
 }
 
 /// Describes the durable state of a node that is down.
 #[must_use]
-pub fn on_disk(config: &Config, held: &Held) -> Option<String> {
+pub fn describe_disk(config: &Config, durable: &DatabaseDisk) -> Option<String> {
     match config {
-        Config::Database(_) => Some(listed(held.rows.iter().map(|(name, value)| (name, *value)))),
-        Config::Replica(_) => Some(format!("a log up to entry {}", held.log.log.last().index.0)),
+        Config::Database(_) => {
+            Some(format_rows(durable.rows.iter().map(|(name, value)| (name, *value))))
+        }
+        Config::Replica(_) => Some(format!("a log up to entry {}", durable.log.log.last().index.0)),
         Config::Clients(_) | Config::Terminals(_) => None,
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct DatabaseFact {
+pub struct DatabaseView {
     pub name: String,
     /// Product and level keywords: `mysql repeatable-read`.
-    pub rules: (&'static str, &'static str),
+    pub isolation: (&'static str, &'static str),
     /// In order of first appearance.
     pub sessions: Vec<Arc<str>>,
     /// In order of first execution.
-    pub steps: Vec<StepFact>,
-    pub transactions: Vec<SpanFact>,
-    pub rows: Vec<ChainFact>,
+    pub steps: Vec<SessionStepView>,
+    pub transactions: Vec<TxnSpanView>,
+    pub rows: Vec<VersionChainView>,
     /// Anomalies, most severe first.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<AnomalyFinding>,
     pub is_serializable: bool,
     /// The weakest isolation levels that the history violates.
-    pub not: Vec<&'static str>,
+    pub weakest_violated: Vec<&'static str>,
     /// The latest conflict that aborted a workload client.
     pub conflict: Option<String>,
     /// Numbers of workload clients and of their commits.
     pub clients: Option<(u32, u64)>,
     /// Empty if the database is not replicated.
-    pub machines: Vec<MachineFact>,
-    pub locks: Vec<LockFact>,
+    pub replicas: Vec<DatabaseReplicaView>,
+    pub locks: Vec<SessionLockView>,
     /// The session with the oldest snapshot, and the first step whose commit it cannot see.
     /// Versions superseded before that step can be garbage-collected.
     pub watermark: Option<(Arc<str>, u32)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct MachineFact {
+pub struct DatabaseReplicaView {
     pub name: String,
     /// `None` if the node is down.
     pub role: Option<Role>,
@@ -109,35 +111,35 @@ pub struct MachineFact {
     pub applied: u64,
 }
 
-fn machines(site: Site<'_, Process>) -> Vec<MachineFact> {
+fn replicas(cluster: ClusterView<'_, Process>) -> Vec<DatabaseReplicaView> {
     let of = |node: NodeId| {
-        let is_replica = matches!(site.config(node), Some(Config::Replica(_)));
-        let replica = match site.machine(node) {
+        let is_replica = matches!(cluster.config(node), Some(Config::Replica(_)));
+        let replica = match cluster.machine(node) {
             Some(Process::Replica(replica)) => Some(replica),
             _ => None,
         };
-        is_replica.then(|| MachineFact {
-            name: site.table().name(node),
+        is_replica.then(|| DatabaseReplicaView {
+            name: cluster.node_table().name(node),
             role: replica.map(|it| it.raft().role()),
             applied: replica.map_or(0, |it| it.applied()),
         })
     };
-    site.nodes().filter_map(of).collect()
+    cluster.nodes().filter_map(of).collect()
 }
 
 /// A transaction's extent, in step indexes.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct SpanFact {
+pub struct TxnSpanView {
     pub session: usize,
     /// The session name, numbered from its second transaction on.
     pub name: String,
     pub from: u32,
     pub until: Option<u32>,
-    pub fate: Fate,
+    pub status: TransactionStatus,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct StepFact {
+pub struct SessionStepView {
     /// Index into `DatabaseView::sessions`.
     pub session: usize,
     /// Index into `DatabaseView::transactions`.
@@ -145,201 +147,216 @@ pub struct StepFact {
     pub at: Time,
     /// Sequence number of the event that reported the result.
     pub seq: u32,
-    pub step: Step,
-    pub came: Came,
-    pub waited: Vec<Arc<str>>,
+    pub step: SessionStep,
+    pub result: StepResult,
+    pub blocked_by: Vec<Arc<str>>,
     /// The step at which this one completed; `None` while blocked.
     pub until: Option<u32>,
     /// Versions returned, as (row index, version index).
     pub read: Vec<(usize, usize)>,
-    pub wrote: Vec<(usize, usize)>,
+    pub writes: Vec<(usize, usize)>,
     /// Versions examined, whether or not they matched the predicate.
-    pub saw: Vec<(usize, usize)>,
-    pub met: Met,
+    pub examined: Vec<(usize, usize)>,
+    pub conflict: ConflictDetail,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct ChainFact {
+pub struct VersionChainView {
     pub name: Arc<str>,
     /// Oldest first.
-    pub versions: Vec<VersionFact>,
+    pub versions: Vec<RowVersionView>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct VersionFact {
+pub struct RowVersionView {
     /// `None` for a deletion.
     pub value: Option<i64>,
     /// Transaction index; `None` for an initial version.
-    pub by: Option<usize>,
+    pub writer: Option<usize>,
     /// The step that wrote the version.
     pub from: u32,
     /// The step at which the version was committed or rolled back.
-    pub settled: Option<u32>,
+    pub resolved_at: Option<u32>,
     /// The step at which a newer version was committed.
     pub until: Option<u32>,
-    pub fate: Fate,
+    pub status: TransactionStatus,
 }
 
 #[must_use]
-pub fn database(view: View<'_, Process>) -> Option<DatabaseFact> {
-    let (spec, counts) = (view.spec.kind.get::<Process>()?, view.counts()?);
-    let (history, verdict) = (&counts.history, &counts.verdict);
+pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
+    let (spec, metrics) = (view.spec.kind.get::<Process>()?, view.lab_metrics()?);
+    let (history, verdict) = (&metrics.history, &metrics.verdict);
     let mut sessions: Vec<Arc<str>> = Vec::new();
-    let mut place = |name: &Arc<str>| {
+    let mut session_index = |name: &Arc<str>| {
         sessions.iter().position(|known| known == name).unwrap_or_else(|| {
             sessions.push(name.clone());
             sessions.len() - 1
         })
     };
-    let chains = Chains::new(history);
-    let steps = history.steps.iter().map(|done| {
-        let outcome = &done.outcome;
-        StepFact {
-            session: place(&outcome.session),
-            transaction: done.transaction.map(|at| at as usize),
-            at: done.at,
-            seq: done.seq,
+    let chains = VersionChains::new(history);
+    let steps = history.steps.iter().map(|record| {
+        let outcome = &record.outcome;
+        SessionStepView {
+            session: session_index(&outcome.session),
+            transaction: record.transaction.map(|at| at as usize),
+            at: record.at,
+            seq: record.seq,
             step: outcome.step.clone(),
-            came: outcome.came.clone(),
-            waited: done.waited.clone(),
-            until: done.until,
-            read: chains.read(history, done),
-            wrote: chains.wrote(history, done),
-            saw: chains.saw(history, done),
-            met: outcome.met.clone(),
+            result: outcome.result.clone(),
+            blocked_by: record.blocked_by.clone(),
+            until: record.until,
+            read: chains.read(history, record),
+            writes: chains.writes(history, record),
+            examined: chains.examined(history, record),
+            conflict: outcome.conflict.clone(),
         }
     });
     let steps = steps.collect();
-    let spans = history.transactions.iter().map(|it| SpanFact {
-        session: place(&it.session),
-        name: match it.turn {
+    let spans = history.transactions.iter().map(|it| TxnSpanView {
+        session: session_index(&it.session),
+        name: match it.ordinal {
             1 => String::from(&*it.session),
-            turn => format!("{} ({turn})", it.session),
+            ordinal => format!("{} ({ordinal})", it.session),
         },
         from: it.from,
         until: it.until,
-        fate: it.fate,
+        status: it.status,
     });
     let transactions = spans.collect();
-    let (book, word) = level::name(spec.level);
-    let open = counts.opener.filter(|_| spec.load.is_none()).and_then(|node| {
-        match view.site.machine(node)? {
+    let (product, keyword) = level::name(spec.level);
+    let open = metrics.primary.filter(|_| spec.workload.is_none()).and_then(|node| {
+        match view.cluster.machine(node)? {
             Process::Database(database) => Some(&**database),
             Process::Replica(replica) => replica.database(),
             Process::Clients(_) | Process::Terminals(_) => None,
         }
     });
-    let (client, why) = &counts.busy.conflict;
-    Some(DatabaseFact {
+    let (client, reason) = &metrics.workload.conflict;
+    Some(DatabaseView {
         name: view.spec.name.clone(),
-        rules: (book.word(), word),
+        isolation: (product.keyword(), keyword),
         sessions,
         steps,
         transactions,
         rows: chains.rows,
         findings: verdict.findings.clone(),
-        clients: spec.load.map(|load| (load.clients, counts.busy.committed)),
-        not: weakest(&verdict.missed),
-        conflict: why.text.as_ref().map(|why| format!("client {}: {why}", client + 1)),
-        machines: machines(view.site),
+        clients: spec.workload.map(|workload| (workload.clients, metrics.workload.committed)),
+        weakest_violated: weakest(&verdict.violated_levels),
+        conflict: reason.text.as_ref().map(|reason| format!("client {}: {reason}", client + 1)),
+        replicas: replicas(view.cluster),
         locks: open.map(Database::locks).unwrap_or_default(),
         watermark: open.and_then(|database| watermark(database, history)),
-        is_serializable: !verdict.missed.contains(&"serializable"),
+        is_serializable: !verdict.violated_levels.contains(&"serializable"),
     })
 }
 
 fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> {
     let (holder, above) = database.engine.watermark()?;
-    let first = above.iter().filter_map(|id| history.numbered(id.0)?.until).min();
-    Some((database.of(holder), first.unwrap_or(history.steps.len() as u32)))
+    let first = above.iter().filter_map(|id| history.transaction_by_id(id.0)?.until).min();
+    Some((database.owner_name(holder), first.unwrap_or(history.steps.len() as u32)))
 }
 
-struct Chains {
-    rows: Vec<ChainFact>,
+struct VersionChains {
+    rows: Vec<VersionChainView>,
     /// (row index, version index) for each of `History::versions`.
-    places: Vec<(usize, usize)>,
+    positions: Vec<(usize, usize)>,
 }
 
-impl Chains {
+impl VersionChains {
     fn new(history: &History) -> Self {
-        let (mut rows, mut places): (Vec<ChainFact>, Vec<(usize, usize)>) =
+        let (mut rows, mut positions): (Vec<VersionChainView>, Vec<(usize, usize)>) =
             (Vec::new(), Vec::new());
         for version in &history.versions {
             let known = rows.iter().position(|row| row.name == version.row);
             let row = known.unwrap_or_else(|| {
-                rows.push(ChainFact { name: version.row.clone(), versions: Vec::new() });
+                rows.push(VersionChainView { name: version.row.clone(), versions: Vec::new() });
                 rows.len() - 1
             });
-            let by = version.by.map(|by| &history.transactions[by as usize]);
-            let ended = by.map_or(Fate::Committed, |by| by.fate);
-            let fate = if version.back.is_some() { Fate::Aborted } else { ended };
-            let settled = version.back.or(by.map_or(Some(version.from), |by| by.until));
+            let writer = version.writer.map(|writer| &history.transactions[writer as usize]);
+            let ended = writer.map_or(TransactionStatus::Committed, |writer| writer.status);
+            let status =
+                if version.rolled_back_at.is_some() { TransactionStatus::Aborted } else { ended };
+            let resolved_at =
+                version.rolled_back_at.or(writer.map_or(Some(version.from), |writer| writer.until));
             let versions = &mut rows[row].versions;
-            if fate == Fate::Committed {
-                let open = |it: &&mut VersionFact| it.fate == Fate::Committed && it.until.is_none();
+            if status == TransactionStatus::Committed {
+                let open = |it: &&mut RowVersionView| {
+                    it.status == TransactionStatus::Committed && it.until.is_none()
+                };
                 for before in versions.iter_mut().filter(open) {
-                    before.until = settled;
+                    before.until = resolved_at;
                 }
             }
-            places.push((row, versions.len()));
-            let (value, by) = (version.value, version.by.map(|by| by as usize));
+            positions.push((row, versions.len()));
+            let (value, writer) = (version.value, version.writer.map(|writer| writer as usize));
             let (from, until) = (version.from, None);
-            versions.push(VersionFact { value, by, from, settled, until, fate });
+            versions.push(RowVersionView { value, writer, from, resolved_at, until, status });
         }
-        Self { rows, places }
+        Self { rows, positions }
     }
 
     /// The versions that a step returned.
-    fn read(&self, history: &History, done: &super::history::Done) -> Vec<(usize, usize)> {
-        let (Some(by), Some(seen)) = (done.transaction, &done.outcome.seen) else {
+    fn read(&self, history: &History, record: &super::history::StepRecord) -> Vec<(usize, usize)> {
+        let (Some(txn), Some(seen)) = (record.transaction, &record.outcome.examined) else {
             return Vec::new();
         };
-        let Came::Rows(rows) = &done.outcome.came else { return Vec::new() };
+        let StepResult::Rows(rows) = &record.outcome.result else { return Vec::new() };
         let answered = seen.iter().filter(|(name, _)| rows.iter().any(|row| row.name == *name));
-        let places = answered.filter_map(|(_, number)| history.seen(by, *number));
-        places.map(|place| self.places[place]).collect()
+        let positions = answered.filter_map(|(_, number)| history.version_index(txn, *number));
+        positions.map(|index| self.positions[index]).collect()
     }
 
-    fn saw(&self, history: &History, done: &super::history::Done) -> Vec<(usize, usize)> {
-        let seen = done.outcome.seen.iter().flatten();
-        let places = seen.filter_map(|(_, number)| history.seen(done.transaction?, *number));
-        places.map(|place| self.places[place]).collect()
+    fn examined(
+        &self,
+        history: &History,
+        record: &super::history::StepRecord,
+    ) -> Vec<(usize, usize)> {
+        let seen = record.outcome.examined.iter().flatten();
+        let positions =
+            seen.filter_map(|(_, number)| history.version_index(record.transaction?, *number));
+        positions.map(|index| self.positions[index]).collect()
     }
 
-    fn wrote(&self, history: &History, done: &super::history::Done) -> Vec<(usize, usize)> {
-        let Some(by) = done.transaction else { return Vec::new() };
-        let wrote = done.outcome.wrote.iter();
-        let places = wrote.filter_map(|written| history.seen(by, written.version));
-        places.map(|place| self.places[place]).collect()
+    fn writes(
+        &self,
+        history: &History,
+        record: &super::history::StepRecord,
+    ) -> Vec<(usize, usize)> {
+        let Some(txn) = record.transaction else { return Vec::new() };
+        let writes = record.outcome.writes.iter();
+        let positions = writes.filter_map(|written| history.version_index(txn, written.version));
+        positions.map(|index| self.positions[index]).collect()
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct LineFact {
+pub struct AlignedStepView {
     pub session: Arc<str>,
-    pub step: Step,
+    pub step: SessionStep,
     /// The step's index in each database; `None` where it did not run.
     pub cells: Vec<Option<usize>>,
 }
 
 /// Aligns the steps of several databases so that equal steps share a line.
 #[must_use]
-pub fn side_by_side(databases: &[DatabaseFact]) -> Vec<LineFact> {
-    let mut lines: Vec<LineFact> = Vec::new();
+pub fn align_steps(databases: &[DatabaseView]) -> Vec<AlignedStepView> {
+    let mut lines: Vec<AlignedStepView> = Vec::new();
     for (column, database) in databases.iter().enumerate() {
         let mut next = 0;
-        for (place, fact) in database.steps.iter().enumerate() {
-            let session = &database.sessions[fact.session];
-            let same = |line: &LineFact| {
-                line.cells[column].is_none() && line.session == *session && line.step == fact.step
+        for (index, step_view) in database.steps.iter().enumerate() {
+            let session = &database.sessions[step_view.session];
+            let same = |line: &AlignedStepView| {
+                line.cells[column].is_none()
+                    && line.session == *session
+                    && line.step == step_view.step
             };
             let at = lines.iter().position(same).unwrap_or_else(|| {
                 let cells = alloc::vec![None; databases.len()];
-                let (session, step) = (session.clone(), fact.step.clone());
-                lines.insert(next, LineFact { session, step, cells });
+                let (session, step) = (session.clone(), step_view.step.clone());
+                lines.insert(next, AlignedStepView { session, step, cells });
                 next
             });
-            lines[at].cells[column] = Some(place);
+            lines[at].cells[column] = Some(index);
             next = at + 1;
         }
     }

@@ -4,12 +4,12 @@
 //! varies the steps by product; here all products run the same ones. `cargo lab isolation` replays
 //! the original files.
 
-use super::fact::DatabaseFact;
+use super::fact::DatabaseView;
 use super::level;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_isolation::Level;
+use shardlab_isolation::IsolationLevel;
 
 /// The columns of the table.
 pub const ANOMALIES: [&str; 10] =
@@ -68,11 +68,11 @@ const CASES: [(&str, &str); 14] = [
 
 /// Builds a scenario from initial rows and newline-separated steps.
 #[must_use]
-pub fn scenario(level: Level, rows: &str, steps: &str) -> String {
-    let ((book, level), end) = (level::name(level), steps.lines().count() + 1);
-    let (book, comma) = (book.word(), if rows.is_empty() { "" } else { ", " });
+pub fn scenario(level: IsolationLevel, rows: &str, steps: &str) -> String {
+    let ((product, level), end) = (level::name(level), steps.lines().count() + 1);
+    let (product, comma) = (product.keyword(), if rows.is_empty() { "" } else { ", " });
     format!(
-        "title    {book} {level}\nend      {end}s\ndatabase like {book} {level}{comma}{rows}\n{steps}\n"
+        "title    {product} {level}\nend      {end}s\ndatabase like {product} {level}{comma}{rows}\n{steps}\n"
     )
 }
 
@@ -88,7 +88,7 @@ pub enum Prevented {
 
 impl Prevented {
     #[must_use]
-    pub fn sign(self) -> &'static str {
+    pub fn symbol(self) -> &'static str {
         match self {
             Self::Always => "✓",
             Self::Sometimes => "some",
@@ -98,7 +98,7 @@ impl Prevented {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cell {
+pub struct HermitageCell {
     pub mark: Prevented,
     pub published: Option<&'static str>,
     /// The scenario that demonstrates the result.
@@ -107,28 +107,28 @@ pub struct Cell {
 
 /// Computes a cell; `run` plays a scenario to its end.
 pub fn cell(
-    level: Level,
+    level: IsolationLevel,
     column: usize,
-    run: impl Fn(&str) -> Option<DatabaseFact>,
-) -> Option<Cell> {
+    run: impl Fn(&str) -> Option<DatabaseView>,
+) -> Option<HermitageCell> {
     let anomaly = *ANOMALIES.get(column)?;
-    let mut shown = None;
+    let mut example = None;
     for (_, steps) in CASES.iter().filter(|(of, _)| *of == anomaly) {
         let text = scenario(level, "x = 10, y = 20", &steps.replace("; ", "\n"));
-        if happened(&run(&text)?, anomaly) {
-            let mark = if shown.is_some() { Prevented::Sometimes } else { Prevented::Never };
-            shown = Some((mark, text));
+        if has_anomaly(&run(&text)?, anomaly) {
+            let mark = if example.is_some() { Prevented::Sometimes } else { Prevented::Never };
+            example = Some((mark, text));
             break;
         }
-        shown.get_or_insert((Prevented::Always, text));
+        example.get_or_insert((Prevented::Always, text));
     }
-    shown.map(|(mark, text)| Cell { mark, published: published(level, column), text })
+    example.map(|(mark, text)| HermitageCell { mark, published: published(level, column), text })
 }
 
 /// The published result. "Prevented for read-only transactions" maps to `some`.
 #[must_use]
-pub fn published(level: Level, column: usize) -> Option<&'static str> {
-    use Level as L;
+pub fn published(level: IsolationLevel, column: usize) -> Option<&'static str> {
+    use IsolationLevel as L;
     let marks = match level {
         L::MySqlReadUncommitted | L::SqlServerReadUncommitted => "✓ — — — — — — — — —",
         L::ReadCommitted
@@ -167,35 +167,36 @@ pub fn published(level: Level, column: usize) -> Option<&'static str> {
 
 /// Why a cell is known to differ from the published one.
 #[must_use]
-pub fn reason(level: Level, anomaly: &str) -> Option<&'static str> {
-    (level == Level::OracleSerializable && anomaly == "G2").then_some("Oracle has refused a write of a row that nobody had changed, probably because it tracks changes by the block; there are no blocks here")
+pub fn known_difference(level: IsolationLevel, anomaly: &str) -> Option<&'static str> {
+    (level == IsolationLevel::OracleSerializable && anomaly == "G2").then_some("Oracle has refused a write of a row that nobody had changed, probably because it tracks changes by the block; there are no blocks here")
 }
 
 /// Observed transaction vanishes (OTV): a reader saw one write of a transaction and later missed
 /// another.
-fn vanishes(fact: &DatabaseFact) -> bool {
-    let reads = |at: usize| fact.steps.iter().filter(move |step| step.transaction == Some(at));
-    (0..fact.transactions.len()).any(|reader| {
-        let mut known: Vec<usize> = Vec::new();
+fn has_otv(db: &DatabaseView) -> bool {
+    let reads = |at: usize| db.steps.iter().filter(move |step| step.transaction == Some(at));
+    (0..db.transactions.len()).any(|reader| {
+        let mut observed_writers: Vec<usize> = Vec::new();
         reads(reader).any(|step| {
-            let versions = |row: usize| &fact.rows[row].versions;
+            let versions = |row: usize| &db.rows[row].versions;
             let missed = step.read.iter().any(|(row, at)| {
-                let later = versions(*row)[at + 1..].iter().filter_map(|version| version.by);
-                later.into_iter().any(|by| by != reader && known.contains(&by))
+                let later = versions(*row)[at + 1..].iter().filter_map(|version| version.writer);
+                later.into_iter().any(|by| by != reader && observed_writers.contains(&by))
             });
-            known.extend(step.read.iter().filter_map(|(row, at)| versions(*row)[*at].by));
+            observed_writers
+                .extend(step.read.iter().filter_map(|(row, at)| versions(*row)[*at].writer));
             missed
         })
     })
 }
 
 #[must_use]
-pub fn happened(fact: &DatabaseFact, anomaly: &str) -> bool {
-    let found = |names: &[&str]| fact.findings.iter().any(|it| names.contains(&it.name));
+pub fn has_anomaly(db: &DatabaseView, anomaly: &str) -> bool {
+    let found = |names: &[&str]| db.findings.iter().any(|it| names.contains(&it.name));
     match anomaly {
         "G0" | "G1a" | "G1b" => found(&[anomaly]),
         "G1c" => found(&["G0", "G1c"]),
-        "OTV" => vanishes(fact),
-        _ => !fact.is_serializable,
+        "OTV" => has_otv(db),
+        _ => !db.is_serializable,
     }
 }

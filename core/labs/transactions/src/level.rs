@@ -2,13 +2,13 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::Entry;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_isolation::Level;
+use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_isolation::IsolationLevel;
 
 /// The product whose concurrency control is emulated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Book {
+pub enum DatabaseProduct {
     /// MVCC; readers never block writers.
     #[default]
     Postgres,
@@ -33,119 +33,152 @@ pub enum Book {
 }
 
 /// The keywords accepted after `like`.
-pub const BOOKS: &[(Book, Entry)] = &[
-    (Book::Postgres, ("postgres", "the rules of PostgreSQL, which hold if nothing is said")),
-    (Book::Locking, ("locking", "locks alone, as in the textbook")),
-    (Book::MySql, ("mysql", "the rules of MySQL with InnoDB")),
-    (Book::SqlServer, ("sqlserver", "the rules of Microsoft's SQL Server")),
-    (Book::Oracle, ("oracle", "the rules of Oracle's database")),
-    (Book::TiDb, ("tidb", "the rules of TiDB's pessimistic transactions")),
-    (Book::FoundationDb, ("foundationdb", "nobody waits; who read what others changed is refused")),
-    (Book::CockroachDb, ("cockroachdb", "the rules of CockroachDB: each transaction has its time")),
-    (Book::YugabyteDb, ("yugabytedb", "the rules of YugabyteDB, where who comes second gives up")),
-    (Book::Memgraph, ("memgraph", "the rules of Memgraph, where nobody waits")),
+pub const PRODUCTS: &[(DatabaseProduct, KeywordDoc)] = &[
+    (
+        DatabaseProduct::Postgres,
+        ("postgres", "the rules of PostgreSQL, which hold if nothing is said"),
+    ),
+    (DatabaseProduct::Locking, ("locking", "locks alone, as in the textbook")),
+    (DatabaseProduct::MySql, ("mysql", "the rules of MySQL with InnoDB")),
+    (DatabaseProduct::SqlServer, ("sqlserver", "the rules of Microsoft's SQL Server")),
+    (DatabaseProduct::Oracle, ("oracle", "the rules of Oracle's database")),
+    (DatabaseProduct::TiDb, ("tidb", "the rules of TiDB's pessimistic transactions")),
+    (
+        DatabaseProduct::FoundationDb,
+        ("foundationdb", "nobody waits; who read what others changed is refused"),
+    ),
+    (
+        DatabaseProduct::CockroachDb,
+        ("cockroachdb", "the rules of CockroachDB: each transaction has its time"),
+    ),
+    (
+        DatabaseProduct::YugabyteDb,
+        ("yugabytedb", "the rules of YugabyteDB, where who comes second gives up"),
+    ),
+    (DatabaseProduct::Memgraph, ("memgraph", "the rules of Memgraph, where nobody waits")),
 ];
 
-const READ_UNCOMMITTED: Entry = ("read-uncommitted", "reads see what nobody has committed yet");
-const READ_COMMITTED: Entry = ("read-committed", "each statement sees what is committed");
-const REPEATABLE_READ: Entry = ("repeatable-read", "what was read stays as it was");
-const SERIALIZABLE: Entry = ("serializable", "as if transactions ran one after the other");
-const SNAPSHOT: Entry = ("snapshot", "one snapshot for all, and the first who changes a row wins");
-const OPTIMISTIC: Entry =
+const READ_UNCOMMITTED: KeywordDoc =
+    ("read-uncommitted", "reads see what nobody has committed yet");
+const READ_COMMITTED: KeywordDoc = ("read-committed", "each statement sees what is committed");
+const REPEATABLE_READ: KeywordDoc = ("repeatable-read", "what was read stays as it was");
+const SERIALIZABLE: KeywordDoc = ("serializable", "as if transactions ran one after the other");
+const SNAPSHOT: KeywordDoc =
+    ("snapshot", "one snapshot for all, and the first who changes a row wins");
+const OPTIMISTIC: KeywordDoc =
     ("optimistic", "nobody waits, and the first who commits a change of a row wins");
-const EACH: Entry = ("read-committed-snapshot", "a snapshot for each read, instead of locks");
+const READ_COMMITTED_SNAPSHOT: KeywordDoc =
+    ("read-committed-snapshot", "a snapshot for each read, instead of locks");
 
 /// Each product's levels, weakest first.
-pub const LEVELS: &[(Book, Level, Entry)] = &[
-    (Book::Postgres, Level::ReadCommitted, READ_COMMITTED),
-    (Book::Postgres, Level::RepeatableRead, REPEATABLE_READ),
-    (Book::Postgres, Level::Serializable, SERIALIZABLE),
-    (Book::Locking, Level::LockedReadUncommitted, READ_UNCOMMITTED),
-    (Book::Locking, Level::LockedReadCommitted, READ_COMMITTED),
-    (Book::Locking, Level::LockedRepeatableRead, REPEATABLE_READ),
-    (Book::Locking, Level::LockedSerializable, SERIALIZABLE),
-    (Book::MySql, Level::MySqlReadUncommitted, READ_UNCOMMITTED),
-    (Book::MySql, Level::MySqlReadCommitted, READ_COMMITTED),
-    (Book::MySql, Level::MySqlRepeatableRead, REPEATABLE_READ),
-    (Book::MySql, Level::MySqlSerializable, SERIALIZABLE),
-    (Book::SqlServer, Level::SqlServerReadUncommitted, READ_UNCOMMITTED),
-    (Book::SqlServer, Level::SqlServerReadCommitted, READ_COMMITTED),
-    (Book::SqlServer, Level::SqlServerReadCommittedSnapshot, EACH),
-    (Book::SqlServer, Level::SqlServerRepeatableRead, REPEATABLE_READ),
-    (Book::SqlServer, Level::SqlServerSnapshot, SNAPSHOT),
-    (Book::SqlServer, Level::SqlServerSerializable, SERIALIZABLE),
-    (Book::Oracle, Level::OracleReadCommitted, READ_COMMITTED),
-    (Book::Oracle, Level::OracleSerializable, SERIALIZABLE),
-    (Book::TiDb, Level::TiDbReadCommitted, READ_COMMITTED),
-    (Book::TiDb, Level::TiDbRepeatableRead, REPEATABLE_READ),
-    (Book::TiDb, Level::TiDbOptimistic, OPTIMISTIC),
-    (Book::FoundationDb, Level::Optimistic, SERIALIZABLE),
-    (Book::CockroachDb, Level::CockroachReadCommitted, READ_COMMITTED),
-    (Book::CockroachDb, Level::CockroachRepeatableRead, REPEATABLE_READ),
-    (Book::CockroachDb, Level::CockroachSerializable, SERIALIZABLE),
-    (Book::YugabyteDb, Level::YugabyteReadCommitted, READ_COMMITTED),
-    (Book::YugabyteDb, Level::YugabyteRepeatableRead, REPEATABLE_READ),
-    (Book::YugabyteDb, Level::YugabyteSerializable, SERIALIZABLE),
-    (Book::Memgraph, Level::MemgraphReadUncommitted, READ_UNCOMMITTED),
-    (Book::Memgraph, Level::MemgraphReadCommitted, READ_COMMITTED),
-    (Book::Memgraph, Level::MemgraphSnapshot, SNAPSHOT),
+pub const LEVELS: &[(DatabaseProduct, IsolationLevel, KeywordDoc)] = &[
+    (DatabaseProduct::Postgres, IsolationLevel::ReadCommitted, READ_COMMITTED),
+    (DatabaseProduct::Postgres, IsolationLevel::RepeatableRead, REPEATABLE_READ),
+    (DatabaseProduct::Postgres, IsolationLevel::Serializable, SERIALIZABLE),
+    (DatabaseProduct::Locking, IsolationLevel::LockedReadUncommitted, READ_UNCOMMITTED),
+    (DatabaseProduct::Locking, IsolationLevel::LockedReadCommitted, READ_COMMITTED),
+    (DatabaseProduct::Locking, IsolationLevel::LockedRepeatableRead, REPEATABLE_READ),
+    (DatabaseProduct::Locking, IsolationLevel::LockedSerializable, SERIALIZABLE),
+    (DatabaseProduct::MySql, IsolationLevel::MySqlReadUncommitted, READ_UNCOMMITTED),
+    (DatabaseProduct::MySql, IsolationLevel::MySqlReadCommitted, READ_COMMITTED),
+    (DatabaseProduct::MySql, IsolationLevel::MySqlRepeatableRead, REPEATABLE_READ),
+    (DatabaseProduct::MySql, IsolationLevel::MySqlSerializable, SERIALIZABLE),
+    (DatabaseProduct::SqlServer, IsolationLevel::SqlServerReadUncommitted, READ_UNCOMMITTED),
+    (DatabaseProduct::SqlServer, IsolationLevel::SqlServerReadCommitted, READ_COMMITTED),
+    (
+        DatabaseProduct::SqlServer,
+        IsolationLevel::SqlServerReadCommittedSnapshot,
+        READ_COMMITTED_SNAPSHOT,
+    ),
+    (DatabaseProduct::SqlServer, IsolationLevel::SqlServerRepeatableRead, REPEATABLE_READ),
+    (DatabaseProduct::SqlServer, IsolationLevel::SqlServerSnapshot, SNAPSHOT),
+    (DatabaseProduct::SqlServer, IsolationLevel::SqlServerSerializable, SERIALIZABLE),
+    (DatabaseProduct::Oracle, IsolationLevel::OracleReadCommitted, READ_COMMITTED),
+    (DatabaseProduct::Oracle, IsolationLevel::OracleSerializable, SERIALIZABLE),
+    (DatabaseProduct::TiDb, IsolationLevel::TiDbReadCommitted, READ_COMMITTED),
+    (DatabaseProduct::TiDb, IsolationLevel::TiDbRepeatableRead, REPEATABLE_READ),
+    (DatabaseProduct::TiDb, IsolationLevel::TiDbOptimistic, OPTIMISTIC),
+    (DatabaseProduct::FoundationDb, IsolationLevel::Optimistic, SERIALIZABLE),
+    (DatabaseProduct::CockroachDb, IsolationLevel::CockroachReadCommitted, READ_COMMITTED),
+    (DatabaseProduct::CockroachDb, IsolationLevel::CockroachRepeatableRead, REPEATABLE_READ),
+    (DatabaseProduct::CockroachDb, IsolationLevel::CockroachSerializable, SERIALIZABLE),
+    (DatabaseProduct::YugabyteDb, IsolationLevel::YugabyteReadCommitted, READ_COMMITTED),
+    (DatabaseProduct::YugabyteDb, IsolationLevel::YugabyteRepeatableRead, REPEATABLE_READ),
+    (DatabaseProduct::YugabyteDb, IsolationLevel::YugabyteSerializable, SERIALIZABLE),
+    (DatabaseProduct::Memgraph, IsolationLevel::MemgraphReadUncommitted, READ_UNCOMMITTED),
+    (DatabaseProduct::Memgraph, IsolationLevel::MemgraphReadCommitted, READ_COMMITTED),
+    (DatabaseProduct::Memgraph, IsolationLevel::MemgraphSnapshot, SNAPSHOT),
 ];
 
-pub const WORDS: &[Entry] =
-    &[READ_UNCOMMITTED, READ_COMMITTED, EACH, REPEATABLE_READ, SNAPSHOT, OPTIMISTIC, SERIALIZABLE];
+pub const LEVEL_KEYWORDS: &[KeywordDoc] = &[
+    READ_UNCOMMITTED,
+    READ_COMMITTED,
+    READ_COMMITTED_SNAPSHOT,
+    REPEATABLE_READ,
+    SNAPSHOT,
+    OPTIMISTIC,
+    SERIALIZABLE,
+];
 
-impl Book {
+impl DatabaseProduct {
     #[must_use]
-    pub fn word(self) -> &'static str {
-        BOOKS.iter().find(|(book, _)| *book == self).map_or("", |(_, (word, _))| word)
+    pub fn keyword(self) -> &'static str {
+        PRODUCTS
+            .iter()
+            .find(|(product, _)| *product == self)
+            .map_or("", |(_, (keyword, _))| keyword)
     }
 
     #[must_use]
-    pub fn usual(self) -> Level {
+    pub fn default_level(self) -> IsolationLevel {
         match self {
-            Self::Postgres => Level::ReadCommitted,
-            Self::Locking => Level::LockedSerializable,
-            Self::MySql => Level::MySqlRepeatableRead,
-            Self::SqlServer => Level::SqlServerReadCommitted,
-            Self::Oracle => Level::OracleReadCommitted,
-            Self::TiDb => Level::TiDbRepeatableRead,
-            Self::FoundationDb => Level::Optimistic,
-            Self::CockroachDb => Level::CockroachSerializable,
-            Self::YugabyteDb => Level::YugabyteRepeatableRead,
-            Self::Memgraph => Level::MemgraphSnapshot,
+            Self::Postgres => IsolationLevel::ReadCommitted,
+            Self::Locking => IsolationLevel::LockedSerializable,
+            Self::MySql => IsolationLevel::MySqlRepeatableRead,
+            Self::SqlServer => IsolationLevel::SqlServerReadCommitted,
+            Self::Oracle => IsolationLevel::OracleReadCommitted,
+            Self::TiDb => IsolationLevel::TiDbRepeatableRead,
+            Self::FoundationDb => IsolationLevel::Optimistic,
+            Self::CockroachDb => IsolationLevel::CockroachSerializable,
+            Self::YugabyteDb => IsolationLevel::YugabyteRepeatableRead,
+            Self::Memgraph => IsolationLevel::MemgraphSnapshot,
         }
     }
 
     #[must_use]
-    pub fn level(self, word: &str) -> Option<Level> {
-        let own = |(book, _, (known, _)): &&(Self, Level, Entry)| *book == self && *known == word;
-        LEVELS.iter().find(own).map(|(_, level, _)| *level)
+    pub fn level(self, keyword: &str) -> Option<IsolationLevel> {
+        let is_match = |(product, _, (known, _)): &&(Self, IsolationLevel, KeywordDoc)| {
+            *product == self && *known == keyword
+        };
+        LEVELS.iter().find(is_match).map(|(_, level, _)| *level)
     }
 }
 
 /// The product and keyword of a level.
 #[must_use]
-pub fn name(level: Level) -> (Book, &'static str) {
+pub fn name(level: IsolationLevel) -> (DatabaseProduct, &'static str) {
     let known = LEVELS.iter().find(|(_, known, _)| *known == level);
-    known.map_or((Book::Postgres, ""), |(book, _, (word, _))| (*book, word))
+    known.map_or((DatabaseProduct::Postgres, ""), |(product, _, (keyword, _))| (*product, keyword))
 }
 
 /// Parses a level keyword. Spaces may replace hyphens: `repeatable read`.
-pub fn read(reader: &mut Reader<'_, '_>) -> Read<&'static str> {
+pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<&'static str> {
     let next: Vec<&str> =
-        reader.line().tokens.iter().skip(reader.place()).take(3).map(|it| it.raw).collect();
-    let apart = |word: &str| word.split('-').eq(next.iter().copied().take(word.split('-').count()));
-    let fits = |word: &&str| next.first() == Some(word) || apart(word);
-    let words = WORDS.iter().map(|(word, _)| *word).filter(fits);
-    if let Some(word) = words.max_by_key(|word| word.len()) {
-        let count = if next[0] == word { 1 } else { word.split('-').count() };
+        reader.line().tokens.iter().skip(reader.position()).take(3).map(|it| it.raw).collect();
+    let matches_spaced = |keyword: &str| {
+        keyword.split('-').eq(next.iter().copied().take(keyword.split('-').count()))
+    };
+    let is_match = |keyword: &&str| next.first() == Some(keyword) || matches_spaced(keyword);
+    let candidates = LEVEL_KEYWORDS.iter().map(|(keyword, _)| *keyword).filter(is_match);
+    if let Some(keyword) = candidates.max_by_key(|keyword| keyword.len()) {
+        let count = if next[0] == keyword { 1 } else { keyword.split('-').count() };
         for _ in 0..count {
-            reader.take();
+            reader.next_token();
         }
-        return Ok(word);
+        return Ok(keyword);
     }
-    match reader.take() {
-        Some(token) => reader.unknown("level", token, WORDS),
-        None => reader.refuse(String::from("Which level? Such as: serializable")),
+    match reader.next_token() {
+        Some(token) => reader.unknown("level", token, LEVEL_KEYWORDS),
+        None => reader.fail(String::from("Which level? Such as: serializable")),
     }
 }

@@ -23,37 +23,37 @@ extern crate alloc;
 
 pub mod bugs;
 pub mod build;
-pub mod busy;
-mod caused;
 pub mod clients;
 pub mod columns;
 pub mod database;
+pub mod display;
 pub mod explain;
 pub mod fact;
 pub mod hermitage;
 pub mod history;
-pub mod law;
+pub mod invariants;
+pub mod keywords;
 pub mod level;
-pub mod load;
 pub mod log;
 pub mod machine;
-pub mod measure;
 pub mod message;
+pub mod metrics;
+pub mod online_checker;
 pub mod outcome;
+mod read_cost;
 pub mod replica;
 mod serve;
 pub mod spec;
 pub mod step;
-pub mod tell;
 mod terminals;
 pub mod verdict;
 pub mod view_model;
-pub mod watch;
-pub mod words;
+pub mod workload;
+pub mod workload_metrics;
 
 pub use machine::Process;
-pub use message::{Message, Note, Request, Timer};
-pub use shardlab_check::isolation::{Dependence, Link};
+pub use message::{DatabaseEvent, Message, Request, Timer};
+pub use shardlab_check::isolation::{DependencyEdge, DependencyKind};
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};
@@ -63,24 +63,24 @@ pub static LAB: Registration = Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
-    type Event = Note;
-    type Counts = measure::Measures;
-    type Laws = law::Laws;
-    type Law = law::Law;
+    type Event = DatabaseEvent;
+    type Metrics = metrics::DatabaseMetrics;
+    type Monitor = invariants::NoMonitor;
+    type Invariant = invariants::DatabaseInvariant;
     type Bug = bugs::Bug;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: fact::rows,
-        disk: fact::on_disk,
-        message: tell::message,
+        state: fact::describe_state,
+        disk: fact::describe_disk,
+        message: display::message,
         message_kind: Message::kind,
-        message_form: Message::form,
-        timer: tell::timer,
-        request: tell::request,
-        event: tell::note,
-        trigger: tell::happening,
-        mark: tell::mark,
+        message_class: Message::form,
+        timer: display::timer,
+        request: display::request,
+        event: display::event,
+        trigger: display::trigger,
+        marker: display::mark,
     };
 }

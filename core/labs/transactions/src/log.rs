@@ -1,74 +1,79 @@
 //! The Raft state machine of a replicated database. Each committed transaction is one log entry.
 
-use super::message::Outcome;
+use super::message::StepOutcome;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use shardlab_base::hash::Fold;
+use shardlab_base::hash::StableHasher;
 use shardlab_raft::app::App;
 use shardlab_raft::{Index, entry::Payload};
 
 /// The final value of each written row; `None` for a deletion.
-pub type Left = Vec<(Arc<str>, Option<i64>)>;
+pub type RowWrites = Vec<(Arc<str>, Option<i64>)>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Commit {
-    pub rows: Left,
+pub struct CommitRecord {
+    pub rows: RowWrites,
     /// For a scripted session, the outcome and sequence number of its commit step.
-    pub told: Option<(Rc<Outcome>, u32)>,
+    pub session_step: Option<(Rc<StepOutcome>, u32)>,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Table {
+pub struct ReplicatedTable {
     pub rows: BTreeMap<Arc<str>, i64>,
     /// Sequence number of each session's last commit step, to recognize retransmissions.
-    pub steps: BTreeMap<Arc<str>, u32>,
+    pub dedup_table: BTreeMap<Arc<str>, u32>,
     /// The initial rows have been written.
-    pub ran: bool,
+    pub initialized: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Rows;
+pub struct TableApp;
 
-impl Payload for Rows {
-    type Command = Rc<Commit>;
-    type State = Rc<Table>;
+impl Payload for TableApp {
+    type Command = Rc<CommitRecord>;
+    type State = Rc<ReplicatedTable>;
 
-    fn command_bytes(commit: &Rc<Commit>) -> u64 {
+    fn command_bytes(commit: &Rc<CommitRecord>) -> u64 {
         8 + commit.rows.iter().map(|(name, _)| name.len() as u64 + 8).sum::<u64>()
     }
 
-    fn state_bytes(table: &Rc<Table>) -> u64 {
-        let names = table.rows.keys().chain(table.steps.keys());
+    fn state_bytes(table: &Rc<ReplicatedTable>) -> u64 {
+        let names = table.rows.keys().chain(table.dedup_table.keys());
         names.map(|name| name.len() as u64 + 8).sum()
     }
 
-    fn state_digest(table: &Rc<Table>) -> u64 {
+    fn state_digest(table: &Rc<ReplicatedTable>) -> u64 {
         let rows: Vec<(&Arc<str>, &i64)> = table.rows.iter().collect();
-        Fold::of(&rows)
+        StableHasher::of(&rows)
     }
 }
 
-impl App for Rows {
-    type Output = Rc<Commit>;
-    type Rules = ();
+impl App for TableApp {
+    type Output = Rc<CommitRecord>;
+    type Options = ();
 
-    fn fresh() -> Rc<Table> {
+    fn initial_state() -> Rc<ReplicatedTable> {
         Rc::default()
     }
 
-    fn apply(table: &mut Rc<Table>, _: Index, commit: &Rc<Commit>, (): &()) -> Rc<Commit> {
+    fn apply(
+        table: &mut Rc<ReplicatedTable>,
+        _: Index,
+        commit: &Rc<CommitRecord>,
+        (): &(),
+    ) -> Rc<CommitRecord> {
         let table = Rc::make_mut(table);
-        table.ran = true;
+        table.initialized = true;
         for (name, value) in &commit.rows {
             match value {
                 Some(value) => table.rows.insert(name.clone(), *value),
                 None => table.rows.remove(name),
             };
         }
-        if let Some((outcome, step)) = &commit.told {
-            table.steps.insert(outcome.session.clone(), *step);
+        if let Some((outcome, step)) = &commit.session_step {
+            table.dedup_table.insert(outcome.session.clone(), *step);
         }
         commit.clone()
     }

@@ -1,108 +1,108 @@
 //! Messages, timers and trace events of the transactions lab.
 
-use super::log::{Commit, Rows};
-use super::step::{Deed, Step};
+use super::log::{CommitRecord, TableApp};
+use super::step::{SessionCommand, SessionStep};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::Serialize;
-use shardlab_base::Form;
+use shardlab_base::MessageClass;
 use shardlab_base::hash::tagged;
-use shardlab_base::{NodeId, Span};
-use shardlab_isolation::{Access, Change, Level, TransactionId, VersionId};
+use shardlab_base::{Duration, NodeId};
+use shardlab_isolation::{Access, Assignment, IsolationLevel, TransactionId, VersionId};
 use shardlab_raft::{self as raft, Index};
 
 /// Scripted sessions use the network only if the database is replicated.
 #[derive(Clone, Debug)]
 pub enum Message {
-    Ask(Box<Asked>),
-    Tell(Box<Heard>),
-    Raft(Rc<raft::Message<Rows>>),
-    Type(Rc<Typed>),
+    Request(Box<WorkloadRequest>),
+    Response(Box<WorkloadResponse>),
+    Raft(Rc<raft::Message<TableApp>>),
+    Step(Rc<StepRequest>),
     /// A step completed: session and sequence number.
-    Answered(Arc<str>, u32),
+    StepAck(Arc<str>, u32),
     /// Names the leader, if known, to the terminals.
-    Elsewhere(Option<NodeId>),
+    Redirect(Option<NodeId>),
 }
 
-tagged!(Message { 0 Ask(a), 1 Tell(a), 2 Raft(a), 3 Type(a), 4 Answered(a, b), 5 Elsewhere(a) });
+tagged!(Message { 0 Request(a), 1 Response(a), 2 Raft(a), 3 Step(a), 4 StepAck(a, b), 5 Redirect(a) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Typed {
+pub struct StepRequest {
     pub session: Arc<str>,
     /// One-based sequence number within the session.
-    pub number: u32,
-    pub step: Step,
+    pub seq: u32,
+    pub step: SessionStep,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Asked {
+pub struct WorkloadRequest {
     pub client: u32,
-    pub turn: u32,
+    pub attempt: u32,
     /// Statement index within the attempt.
     pub step: u32,
-    pub ask: Ask,
+    pub op: WorkloadOp,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ask {
+pub enum WorkloadOp {
     /// Reads a row, with FOR UPDATE if the flag is set.
     Read(Arc<str>, bool),
-    Write(Arc<str>, Change),
+    Write(Arc<str>, Assignment),
     /// Carries the transaction's intended change to the sum of all rows.
     Commit(i64),
     /// Start row and row count, in key order.
     Scan(Arc<str>, u32),
-    Least,
+    Min,
     Insert(Arc<str>, i64),
 }
 
-tagged!(Ask { 0 Read(a, b), 1 Write(a, b), 2 Commit(a), 3 Scan(a, b), 4 Least, 5 Insert(a, b) });
+tagged!(WorkloadOp { 0 Read(a, b), 1 Write(a, b), 2 Commit(a), 3 Scan(a, b), 4 Min, 5 Insert(a, b) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Heard {
+pub struct WorkloadResponse {
     pub client: u32,
-    pub turn: u32,
+    pub attempt: u32,
     /// Statement index within the attempt.
     pub step: u32,
-    pub said: Said,
-    pub why: Met,
+    pub reply: WorkloadReply,
+    pub conflict: ConflictDetail,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Said {
+pub enum WorkloadReply {
     /// The value read; the minimum if there were several rows.
-    Row(Option<i64>),
+    NamedRow(Option<i64>),
     Done,
-    Ended(End),
+    Ended(TxnAttemptOutcome),
     /// The node is not the leader and did nothing. Names the leader, if known.
-    Elsewhere(Option<NodeId>),
+    Redirect(Option<NodeId>),
 }
 
-tagged!(Said { 0 Row(a), 1 Done, 2 Ended(a), 3 Elsewhere(a) });
+tagged!(WorkloadReply { 0 NamedRow(a), 1 Done, 2 Ended(a), 3 Redirect(a) });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
-pub enum End {
+pub enum TxnAttemptOutcome {
     Committed = 0,
-    Refused = 1,
+    Aborted = 1,
     /// The client gave up before requesting the commit.
-    Silent = 2,
+    TimedOut = 2,
     /// The client requested the commit but never learned the outcome.
     Unknown = 3,
 }
 
-impl From<Asked> for Message {
-    fn from(asked: Asked) -> Self {
-        Self::Ask(Box::new(asked))
+impl From<WorkloadRequest> for Message {
+    fn from(request: WorkloadRequest) -> Self {
+        Self::Request(Box::new(request))
     }
 }
 
-impl From<Heard> for Message {
-    fn from(heard: Heard) -> Self {
-        Self::Tell(Box::new(heard))
+impl From<WorkloadResponse> for Message {
+    fn from(response: WorkloadResponse) -> Self {
+        Self::Response(Box::new(response))
     }
 }
 
@@ -111,107 +111,111 @@ impl Message {
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Ask(_) => "statement",
-            Self::Tell(_) => "answer",
+            Self::Request(_) => "statement",
+            Self::Response(_) => "answer",
             Self::Raft(message) => message.kind(),
-            Self::Type(_) => "step",
-            Self::Answered(..) => "answer",
-            Self::Elsewhere(..) => "elsewhere",
+            Self::Step(_) => "step",
+            Self::StepAck(..) => "answer",
+            Self::Redirect(..) => "elsewhere",
         }
     }
 
     /// The message's shape in diagrams.
     #[must_use]
-    pub fn form(&self) -> Form {
+    pub fn form(&self) -> MessageClass {
         match self {
             Self::Raft(message) => message.form(),
-            Self::Ask(_) | Self::Type(_) => Form::Ask,
-            Self::Tell(heard) if heard.said == Said::Ended(End::Refused) => Form::No,
-            Self::Tell(_) | Self::Answered(..) | Self::Elsewhere(..) => Form::Tell,
+            Self::Request(_) | Self::Step(_) => MessageClass::Request,
+            Self::Response(response)
+                if response.reply == WorkloadReply::Ended(TxnAttemptOutcome::Aborted) =>
+            {
+                MessageClass::Reject
+            }
+            Self::Response(_) | Self::StepAck(..) | Self::Redirect(..) => MessageClass::Response,
         }
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    Do(Deed),
+    Execute(SessionCommand),
 }
 
-tagged!(Request { 0 Do(a) });
+tagged!(Request { 0 Execute(a) });
 
 /// Workload timers are keyed by client ID. An unreplicated database sets no timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    Next(u32),
-    Again(u32),
+    NextTxn(u32),
+    Retry(u32),
     Timeout(u32),
     Raft(raft::Timer),
-    Type,
+    ResendSteps,
 }
 
-tagged!(Timer { 0 Next(a), 1 Again(a), 2 Timeout(a), 3 Raft(a), 4 Type });
+tagged!(Timer { 0 NextTxn(a), 1 Retry(a), 2 Timeout(a), 3 Raft(a), 4 ResendSteps });
 
 #[derive(Clone, Debug)]
-pub enum Note {
+pub enum DatabaseEvent {
     /// The database opened with these rows.
-    Opened(Rc<[Written]>),
+    Opened(Rc<[WrittenVersion]>),
     /// A session's step completed or blocked.
-    Did(Rc<Outcome>),
-    Kept(Rc<Left>),
-    Tried(Box<Tried>),
+    StepExecuted(Rc<StepOutcome>),
+    WorkloadCommitted(Rc<WorkloadCommit>),
+    AttemptEnded(Box<TxnAttempt>),
     /// A transaction rolled back to a savepoint.
-    TookBack(Rc<Back>),
-    Raft(raft::Note<Rows>),
+    RolledBack(Rc<SavepointRollback>),
+    Raft(raft::RaftEvent<TableApp>),
     /// A new leader found a commit in its log that may never have been acknowledged.
-    Found(Index, Rc<Commit>),
+    CommitRecovered(Index, Rc<CommitRecord>),
 }
 
-tagged!(Note { 0 Opened(a), 1 Did(a), 2 Kept(a), 3 Tried(a), 4 TookBack(a), 5 Raft(a), 6 Found(a, b) });
+tagged!(DatabaseEvent { 0 Opened(a), 1 StepExecuted(a), 2 WorkloadCommitted(a), 3 AttemptEnded(a), 4 RolledBack(a), 5 Raft(a), 6 CommitRecovered(a, b) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Back {
+pub struct SavepointRollback {
     pub session: Arc<str>,
     /// The versions undone.
     pub versions: Vec<(Arc<str>, VersionId)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Left {
+pub struct WorkloadCommit {
     pub rows: Vec<(Arc<str>, Option<i64>)>,
     /// The intended change to the sum of all rows.
-    pub by: i64,
+    pub expected_delta: i64,
     /// All accesses since the previous workload commit.
-    pub story: Story,
+    pub access_log: AccessLog,
 }
 
 /// Input to the online checker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Story {
+pub struct AccessLog {
     pub accesses: Vec<Access>,
     /// Finished transactions, each with whether it committed.
     pub ended: Vec<(TransactionId, bool)>,
     /// Reads tracked by SSI since the database opened.
-    pub tracked: u64,
+    pub tracked_reads: u64,
 }
 
 /// Not hashed: follows from messages that the trace hash already covers.
-impl Hash for Story {
+impl Hash for AccessLog {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Tried {
+pub struct TxnAttempt {
     pub client: u32,
     /// Time since the transaction's first attempt began.
-    pub took: Span,
-    pub steps: u32,
-    pub again: bool,
-    pub end: End,
-    pub why: Met,
+    pub latency: Duration,
+    pub statements: u32,
+    pub is_retry: bool,
+    pub outcome: TxnAttemptOutcome,
+    pub conflict: ConflictDetail,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Written {
+pub struct WrittenVersion {
     pub row: Arc<str>,
     /// Version IDs restart whenever the database opens.
     pub version: VersionId,
@@ -220,24 +224,24 @@ pub struct Written {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Outcome {
+pub struct StepOutcome {
     pub session: Arc<str>,
     /// Engine transaction ID. IDs restart whenever the database opens.
     pub transaction: Option<u32>,
     /// Set if this step began the transaction.
-    pub begins: Option<Level>,
-    pub step: Step,
-    pub came: Came,
+    pub begin_level: Option<IsolationLevel>,
+    pub step: SessionStep,
+    pub result: StepResult,
     /// The database aborted the transaction.
-    pub ends: bool,
+    pub aborts_txn: bool,
     /// Versions examined, whether or not they matched. `None` if the step searched for no rows.
-    pub seen: Option<Vec<(Arc<str>, VersionId)>>,
-    pub wrote: Vec<Written>,
-    pub met: Met,
+    pub examined: Option<Vec<(Arc<str>, VersionId)>>,
+    pub writes: Vec<WrittenVersion>,
+    pub conflict: ConflictDetail,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Met {
+pub struct ConflictDetail {
     /// Names the two statements and the row. `None` without a conflict.
     pub text: Option<Arc<str>>,
     /// For a deadlock, each session with the row on which it waits for the next.
@@ -245,51 +249,51 @@ pub struct Met {
 }
 
 /// Not hashed: follows from steps that the trace hash already covers.
-impl Hash for Met {
+impl Hash for ConflictDetail {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
-pub struct Row {
+pub struct NamedRow {
     pub name: Arc<str>,
     pub value: i64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub enum Came {
+pub enum StepResult {
     Begun,
-    Rows(Vec<Row>),
+    Rows(Vec<NamedRow>),
     /// Number of rows affected.
     Changed(u32),
     /// Waiting for the named session's transaction.
-    Waits(Arc<str>),
-    Failed(Trouble),
+    Blocked(Arc<str>),
+    Failed(StepError),
     /// The transaction committed (true) or rolled back (false).
     Ended(bool),
     /// A savepoint was set, rolled back to or released.
-    Marked,
+    Savepoint,
 }
 
-tagged!(Came { 0 Begun, 1 Rows(a), 2 Changed(a), 3 Waits(a), 4 Failed(a), 5 Ended(a), 6 Marked });
+tagged!(StepResult { 0 Begun, 1 Rows(a), 2 Changed(a), 3 Blocked(a), 4 Failed(a), 5 Ended(a), 6 Savepoint });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub enum Trouble {
+pub enum StepError {
     /// The named session changed the row after the snapshot was taken.
-    Updated(Arc<str>),
-    Dependencies,
+    ConcurrentUpdate(Arc<str>),
+    SerializationFailure,
     Deadlock,
-    Exists,
+    DuplicateKey,
     /// NOWAIT failed because the named session holds the lock.
     Locked(Arc<str>),
     NoSavepoint,
     /// The transaction failed earlier and must be ended.
     Aborted,
-    Nothing,
-    Begun,
-    Full,
-    Level,
+    NoTransaction,
+    AlreadyInTransaction,
+    TooManyRows,
+    UnsupportedLevel,
     /// The database restarted or failed over.
-    Gone,
+    ConnectionLost,
     /// Wound-wait: the older transaction of that session needed its lock.
     Wounded(Arc<str>),
     /// Wait-die: it would have had to wait for the older transaction of that session.
@@ -298,25 +302,25 @@ pub enum Trouble {
     /// The snapshot is below the watermark, or in the future.
     NoSnapshot,
     /// `as of` a time requires hybrid timestamps; `as of commit` requires a timestamp oracle.
-    Timestamps,
+    WrongTimestampKind,
 }
 
-tagged!(Trouble {
-    0 Updated(a),
-    1 Dependencies,
+tagged!(StepError {
+    0 ConcurrentUpdate(a),
+    1 SerializationFailure,
     2 Deadlock,
-    3 Exists,
+    3 DuplicateKey,
     4 Locked(a),
     5 Aborted,
-    6 Nothing,
-    7 Begun,
-    8 Full,
-    9 Gone,
-    10 Level,
+    6 NoTransaction,
+    7 AlreadyInTransaction,
+    8 TooManyRows,
+    9 ConnectionLost,
+    10 UnsupportedLevel,
     11 NoSavepoint,
     12 Wounded(a),
     13 Died(a),
     14 ReadOnly,
     15 NoSnapshot,
-    16 Timestamps,
+    16 WrongTimestampKind,
 });

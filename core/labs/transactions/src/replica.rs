@@ -10,51 +10,54 @@
 //! **Invariant:** no response, not even to a read, depends on an uncommitted log entry.
 
 use super::database::Database;
-use super::log::{Commit, Rows, Table};
-use super::machine::{Held, Kept, Process, Setting, Write};
-use super::message::{Asked, Came, Heard, Message, Met, Note, Outcome, Said, Timer, Typed};
-use super::step::Deed;
+use super::log::{CommitRecord, ReplicatedTable, TableApp};
+use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
+use super::message::{
+    ConflictDetail, DatabaseEvent, Message, StepOutcome, StepRequest, StepResult, Timer,
+    WorkloadReply, WorkloadRequest, WorkloadResponse,
+};
+use super::step::SessionCommand;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::machine::Embeds;
-use shardlab_base::machine::{Effect, Input, Turn};
+use shardlab_base::machine::{Context, Effect, Input};
 use shardlab_raft::{self as raft, EntryId, Index, Role, Term};
-use shardlab_runtime::client::Noted;
+use shardlab_runtime::client::NodeEvent;
 
 #[derive(Clone, Debug)]
 pub struct Config {
     pub raft: Rc<raft::Config>,
-    pub setting: Rc<Setting>,
+    pub db_config: Rc<DatabaseConfig>,
 }
 
-const LOG_BYTES: u64 = 256 << 10;
+const SNAPSHOT_THRESHOLD_BYTES: u64 = 256 << 10;
 
 #[derive(Clone, Debug)]
 pub struct Replica {
-    setting: Rc<Setting>,
-    log: raft::Replica<Rows>,
-    open: Option<Open>,
-    latest: Term,
+    db_config: Rc<DatabaseConfig>,
+    log: raft::Replica<TableApp>,
+    leader_state: Option<LeaderState>,
+    applied_term: Term,
 }
 
 #[derive(Clone, Debug)]
-struct Open {
+struct LeaderState {
     term: Term,
     database: Database,
-    last: Index,
+    last_proposed: Index,
     /// Effects to emit once the given index commits.
-    held: VecDeque<(Index, Effect<Process>)>,
+    deferred: VecDeque<(Index, Effect<Process>)>,
     /// Each session's latest step: sender, sequence number and whether it was acknowledged.
-    steps: BTreeMap<Arc<str>, (NodeId, u32, bool)>,
+    latest_steps: BTreeMap<Arc<str>, (NodeId, u32, bool)>,
 }
 
-type Out<'t, 'a> = &'t mut Turn<'a, Process>;
+type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
-impl From<raft::Message<Rows>> for Message {
-    fn from(message: raft::Message<Rows>) -> Self {
+impl From<raft::Message<TableApp>> for Message {
+    fn from(message: raft::Message<TableApp>) -> Self {
         Self::Raft(Rc::new(message))
     }
 }
@@ -65,40 +68,44 @@ impl From<raft::Timer> for Timer {
     }
 }
 
-impl From<raft::Write<Rows>> for Write {
-    fn from(write: raft::Write<Rows>) -> Self {
+impl From<raft::Write<TableApp>> for DatabaseWrite {
+    fn from(write: raft::Write<TableApp>) -> Self {
         Self::Log(write)
     }
 }
 
-impl Embeds<raft::Node<Rows>> for crate::Process {
-    fn lift_note(note: raft::Note<Rows>) -> Noted<Note> {
-        Noted::Own(Note::Raft(note))
+impl Embeds<raft::Node<TableApp>> for crate::Process {
+    fn lift_trace_event(event: raft::RaftEvent<TableApp>) -> NodeEvent<DatabaseEvent> {
+        NodeEvent::Lab(DatabaseEvent::Raft(event))
     }
 
     /// The embedded Raft node receives no requests, so its replies carry nothing.
     fn lift_reply(_: raft::machine::Reply) -> Self::Reply {
-        Self::Reply::Noted
+        Self::Reply::Accepted
     }
 }
 
 impl Replica {
-    pub(super) fn boot(config: &Config, held: &Held, turn: Out<'_, '_>) -> Self {
-        let node = turn.within(|inner| raft::Node::start(&config.raft, &held.log, inner));
-        let log = raft::Replica::new(node, Rc::<Table>::default(), ());
-        let mut replica =
-            Self { setting: config.setting.clone(), log, open: None, latest: Term(0) };
-        replica.settle(turn);
+    pub(super) fn boot(config: &Config, durable: &DatabaseDisk, ctx: Ctx<'_, '_>) -> Self {
+        let node = ctx.within(|inner| raft::Node::start(&config.raft, &durable.log, inner));
+        let log = raft::Replica::new(node, Rc::<ReplicatedTable>::default(), ());
+        let mut replica = Self {
+            db_config: config.db_config.clone(),
+            log,
+            leader_state: None,
+            applied_term: Term(0),
+        };
+        replica.apply_committed(ctx);
         replica
     }
 
     #[must_use]
-    pub fn raft(&self) -> &raft::Node<Rows> {
+    pub fn raft(&self) -> &raft::Node<TableApp> {
         self.log.node()
     }
 
     #[must_use]
-    pub fn table(&self) -> &Table {
+    pub fn table(&self) -> &ReplicatedTable {
         self.log.state()
     }
 
@@ -111,188 +118,215 @@ impl Replica {
     /// `None` unless this node is the serving leader.
     #[must_use]
     pub fn database(&self) -> Option<&Database> {
-        self.open.as_ref().map(|open| &open.database)
+        self.leader_state.as_ref().map(|leader_state| &leader_state.database)
     }
 
-    pub(super) fn step(&mut self, input: Input<Process>, turn: Out<'_, '_>) {
-        self.log.node_mut().hold();
+    pub(super) fn step(&mut self, input: Input<Process>, ctx: Ctx<'_, '_>) {
+        self.log.node_mut().begin_batch();
         match input {
             Input::Message { from, message: Message::Raft(message) } => {
-                turn.within(|inner| self.log.node_mut().receive(from, &message, inner));
+                ctx.within(|inner| self.log.node_mut().receive(from, &message, inner));
             }
-            Input::Message { from, message: Message::Ask(asked) } => self.ask(from, &asked, turn),
-            Input::Message { from, message: Message::Type(typed) } => {
-                self.take_step(from, &typed, turn);
+            Input::Message { from, message: Message::Request(request) } => {
+                self.on_request(from, &request, ctx)
+            }
+            Input::Message { from, message: Message::Step(request) } => {
+                self.on_step(from, &request, ctx);
             }
             Input::Timer(Timer::Raft(timer)) => {
-                turn.within(|inner| self.log.node_mut().ring(timer, inner));
+                ctx.within(|inner| self.log.node_mut().on_timer(timer, inner));
             }
             // The disk state is now unknown; only recovery can determine it.
-            Input::WriteFailed(_) => return turn.halt(),
+            Input::WriteFailed(_) => return ctx.halt(),
             Input::Message { .. } | Input::Timer(_) | Input::Request { .. } => {}
         }
-        self.settle(turn);
+        self.apply_committed(ctx);
     }
 
-    fn leader(&self, own: NodeId) -> Option<NodeId> {
-        self.raft().leader().filter(|leader| *leader != own)
+    fn leader_hint(&self, self_id: NodeId) -> Option<NodeId> {
+        self.raft().leader().filter(|leader| *leader != self_id)
     }
 
-    fn ask(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
-        if self.open.is_none() {
-            let Asked { client, turn: tried, step, .. } = *asked;
-            let said = Said::Elsewhere(self.leader(turn.id));
-            return turn
-                .send(from, Heard { client, turn: tried, step, said, why: Met::default() }.into());
-        }
-        self.work(turn, |database, turn| database.serve(from, asked, turn));
-    }
-
-    fn take_step(&mut self, from: NodeId, typed: &Typed, turn: Out<'_, '_>) {
-        let Typed { session, number, step } = typed;
-        let known = self.log.state().steps.get(session).is_some_and(|last| last >= number);
-        let leader = self.leader(turn.id);
-        let Some(open) = &mut self.open else {
-            return turn.send(from, Message::Elsewhere(leader));
-        };
-        let came = open.steps.get(session).filter(|(_, last, _)| last >= number);
-        if known || came.is_some_and(|(_, _, is_answered)| *is_answered) {
-            return turn.send(from, Message::Answered(session.clone(), *number));
-        }
-        if came.is_some() {
-            // The step is waiting for a lock or for replication.
-            turn.send(from, Message::Elsewhere(Some(turn.id)));
-        } else {
-            open.steps.insert(session.clone(), (from, *number, false));
-            let deed = Deed { session: session.clone(), step: step.clone() };
-            self.work(turn, |database, turn| {
-                if *number == 1 {
-                    database.greet(session);
+    fn on_request(&mut self, from: NodeId, request: &WorkloadRequest, ctx: Ctx<'_, '_>) {
+        if self.leader_state.is_none() {
+            let WorkloadRequest { client, attempt, step, .. } = *request;
+            let reply = WorkloadReply::Redirect(self.leader_hint(ctx.id));
+            return ctx.send(
+                from,
+                WorkloadResponse {
+                    client,
+                    attempt,
+                    step,
+                    reply,
+                    conflict: ConflictDetail::default(),
                 }
-                database.ask(&deed, turn);
+                .into(),
+            );
+        }
+        self.with_database(ctx, |database, ctx| database.serve(from, request, ctx));
+    }
+
+    fn on_step(&mut self, from: NodeId, request: &StepRequest, ctx: Ctx<'_, '_>) {
+        let StepRequest { session, seq, step } = request;
+        let is_committed =
+            self.log.state().dedup_table.get(session).is_some_and(|last_seq| last_seq >= seq);
+        let leader = self.leader_hint(ctx.id);
+        let Some(leader_state) = &mut self.leader_state else {
+            return ctx.send(from, Message::Redirect(leader));
+        };
+        let duplicate =
+            leader_state.latest_steps.get(session).filter(|(_, last_seq, _)| last_seq >= seq);
+        if is_committed || duplicate.is_some_and(|(_, _, is_answered)| *is_answered) {
+            return ctx.send(from, Message::StepAck(session.clone(), *seq));
+        }
+        if duplicate.is_some() {
+            // The step is waiting for a lock or for replication.
+            ctx.send(from, Message::Redirect(Some(ctx.id)));
+        } else {
+            leader_state.latest_steps.insert(session.clone(), (from, *seq, false));
+            let command = SessionCommand { session: session.clone(), step: step.clone() };
+            self.with_database(ctx, |database, ctx| {
+                if *seq == 1 {
+                    database.connect(session);
+                }
+                database.on_command(&command, ctx);
             });
         }
     }
 
     /// Runs the database, proposing its writes to Raft and deferring the effects that follow them.
-    fn work(&mut self, turn: Out<'_, '_>, run: impl FnOnce(&mut Database, Out<'_, '_>)) {
-        let Some(mut open) = self.open.take() else { return };
+    fn with_database(&mut self, ctx: Ctx<'_, '_>, run: impl FnOnce(&mut Database, Ctx<'_, '_>)) {
+        let Some(mut leader_state) = self.leader_state.take() else { return };
         let mut effects = Vec::new();
-        let mut inner = Turn::new(turn.id, turn.now, &mut *turn.rng, &mut effects);
-        inner.wall = turn.wall;
-        run(&mut open.database, &mut inner);
-        let mut waits = false;
+        let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
+        inner.wall = ctx.wall;
+        run(&mut leader_state.database, &mut inner);
+        let mut must_defer = false;
         let mut rest: VecDeque<Effect<Process>> = effects.into();
         while let Some(effect) = rest.pop_front() {
             match effect {
-                Effect::Save(Write::Rows(Kept(rows))) => {
-                    let told = rest.iter().find_map(|effect| open.committed(effect));
-                    let commit = Rc::new(Commit { rows, told });
-                    let proposed = turn
-                        .within(|inner| self.log.node_mut().propose(Vec::from([commit]), inner));
+                Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
+                    let session_step =
+                        rest.iter().find_map(|effect| leader_state.commit_step(effect));
+                    let commit = Rc::new(CommitRecord { rows, session_step });
+                    let proposed =
+                        ctx.within(|inner| self.log.node_mut().propose(Vec::from([commit]), inner));
                     // The engine has a commit that the log rejected. Drop the engine so that it is
                     // reopened.
                     let Ok(EntryId { index, .. }) = proposed else { return };
-                    (open.last, waits) = (index, true);
+                    (leader_state.last_proposed, must_defer) = (index, true);
                 }
-                Effect::Fence => waits = open.last > self.log.applied(),
+                Effect::Fence => must_defer = leader_state.last_proposed > self.log.applied(),
                 effect => {
-                    let answer = open.answer(&effect);
-                    for effect in core::iter::once(effect).chain(answer) {
-                        match waits {
-                            true => open.held.push_back((open.last, effect)),
-                            false => open.say(effect, turn),
+                    let ack = leader_state.step_ack(&effect);
+                    for effect in core::iter::once(effect).chain(ack) {
+                        match must_defer {
+                            true => leader_state
+                                .deferred
+                                .push_back((leader_state.last_proposed, effect)),
+                            false => leader_state.emit(effect, ctx),
                         }
                     }
                 }
             }
         }
-        self.open = Some(open);
+        self.leader_state = Some(leader_state);
     }
 
     /// Applies committed entries, emits deferred effects, and opens or closes the database on a
     /// leader change.
-    fn settle(&mut self, turn: Out<'_, '_>) {
+    fn apply_committed(&mut self, ctx: Ctx<'_, '_>) {
         self.log.restore();
-        while let Some((mark, commit)) = self.log.apply() {
-            let leads = self.raft().role() == Role::Leader;
-            self.latest = mark.term;
-            if let Some(commit) = commit.filter(|_| leads && self.open.is_none()) {
-                turn.note(Note::Found(mark.index, commit));
+        while let Some((entry_id, commit)) = self.log.apply() {
+            let is_leader = self.raft().role() == Role::Leader;
+            self.applied_term = entry_id.term;
+            if let Some(commit) = commit.filter(|_| is_leader && self.leader_state.is_none()) {
+                ctx.trace(DatabaseEvent::CommitRecovered(entry_id.index, commit));
             }
         }
         let (term, applied) = (self.raft().term(), self.log.applied());
-        let leads = self.raft().role() == Role::Leader;
-        self.open.take_if(|open| !leads || open.term != term);
-        if let Some(open) = &mut self.open {
-            while let Some((_, effect)) = open.held.pop_front_if(|(index, _)| *index <= applied) {
-                open.say(effect, turn);
+        let is_leader = self.raft().role() == Role::Leader;
+        self.leader_state.take_if(|leader_state| !is_leader || leader_state.term != term);
+        if let Some(leader_state) = &mut self.leader_state {
+            while let Some((_, effect)) =
+                leader_state.deferred.pop_front_if(|(index, _)| *index <= applied)
+            {
+                leader_state.emit(effect, ctx);
             }
-        } else if leads && self.latest == term {
-            self.begin(turn);
+        } else if is_leader && self.applied_term == term {
+            self.open_database(ctx);
         }
-        turn.within(|inner| self.log.compact_beyond(LOG_BYTES, inner));
-        turn.within(|inner| self.log.node_mut().release(inner));
+        ctx.within(|inner| self.log.maybe_compact(SNAPSHOT_THRESHOLD_BYTES, inner));
+        ctx.within(|inner| self.log.node_mut().end_batch(inner));
     }
 
     /// Requires an applied entry of the current term, so that the table contains every earlier
     /// commit.
-    fn begin(&mut self, turn: Out<'_, '_>) {
-        let Table { rows, ran, .. } = &**self.log.state();
-        let held = Held { rows: rows.clone(), ran: *ran, ..Held::default() };
+    fn open_database(&mut self, ctx: Ctx<'_, '_>) {
+        let ReplicatedTable { rows, initialized, .. } = &**self.log.state();
+        let deferred = DatabaseDisk {
+            rows: rows.clone(),
+            initialized: *initialized,
+            ..DatabaseDisk::default()
+        };
         let mut effects = Vec::new();
-        let mut inner = Turn::new(turn.id, turn.now, &mut *turn.rng, &mut effects);
-        inner.wall = turn.wall;
-        let database = Database::boot(&self.setting, &held, &mut inner);
-        let (term, last) = (self.raft().term(), self.log.applied());
-        let (held, steps) = (VecDeque::new(), BTreeMap::new());
-        self.open = Some(Open { term, database, last, held, steps });
-        self.work(turn, |_, inner| {
+        let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
+        inner.wall = ctx.wall;
+        let database = Database::boot(&self.db_config, &deferred, &mut inner);
+        let (term, last_seq) = (self.raft().term(), self.log.applied());
+        let (deferred, latest_steps) = (VecDeque::new(), BTreeMap::new());
+        self.leader_state =
+            Some(LeaderState { term, database, last_proposed: last_seq, deferred, latest_steps });
+        self.with_database(ctx, |_, inner| {
             for effect in effects {
                 match effect {
-                    Effect::Save(write) => inner.save(write),
-                    effect => say(effect, inner),
+                    Effect::Persist(write) => inner.persist(write),
+                    effect => emit(effect, inner),
                 }
             }
         });
     }
 }
 
-impl Open {
+impl LeaderState {
     /// The outcome and step sequence number, if the effect reports a session's commit.
-    fn committed(&self, effect: &Effect<Process>) -> Option<(Rc<Outcome>, u32)> {
-        let Effect::Note(Noted::Own(Note::Did(outcome))) = effect else { return None };
-        let (_, number, _) = self.steps.get(&outcome.session)?;
-        (outcome.came == Came::Ended(true)).then(|| (outcome.clone(), *number))
+    fn commit_step(&self, effect: &Effect<Process>) -> Option<(Rc<StepOutcome>, u32)> {
+        let Effect::Trace(NodeEvent::Lab(DatabaseEvent::StepExecuted(outcome))) = effect else {
+            return None;
+        };
+        let (_, seq, _) = self.latest_steps.get(&outcome.session)?;
+        (outcome.result == StepResult::Ended(true)).then(|| (outcome.clone(), *seq))
     }
 
     /// Emits an effect, and remembers acknowledgements so that they can be repeated.
-    fn say(&mut self, effect: Effect<Process>, turn: Out<'_, '_>) {
-        if let Effect::Send { message: Message::Answered(session, number), .. } = &effect
-            && let Some((_, last, is_answered)) = self.steps.get_mut(session)
+    fn emit(&mut self, effect: Effect<Process>, ctx: Ctx<'_, '_>) {
+        if let Effect::Send { message: Message::StepAck(session, seq), .. } = &effect
+            && let Some((_, last_seq, is_answered)) = self.latest_steps.get_mut(session)
         {
-            *is_answered = last == number;
+            *is_answered = last_seq == seq;
         }
-        say(effect, turn);
+        emit(effect, ctx);
     }
 
     /// The acknowledgement to send if the effect reports a completed step.
-    fn answer(&self, effect: &Effect<Process>) -> Option<Effect<Process>> {
-        let Effect::Note(Noted::Own(Note::Did(outcome))) = effect else { return None };
-        if matches!(outcome.came, Came::Waits(_)) {
+    fn step_ack(&self, effect: &Effect<Process>) -> Option<Effect<Process>> {
+        let Effect::Trace(NodeEvent::Lab(DatabaseEvent::StepExecuted(outcome))) = effect else {
+            return None;
+        };
+        if matches!(outcome.result, StepResult::Blocked(_)) {
             return None;
         }
-        let (to, number, _) = self.steps.get(&outcome.session)?;
-        let message = Message::Answered(outcome.session.clone(), *number);
+        let (to, seq, _) = self.latest_steps.get(&outcome.session)?;
+        let message = Message::StepAck(outcome.session.clone(), *seq);
         Some(Effect::Send { to: *to, message })
     }
 }
 
 /// Forwards messages and trace events, the only effects left once writes are handled.
-pub(super) fn say(effect: Effect<Process>, turn: Out<'_, '_>) {
+pub(super) fn emit(effect: Effect<Process>, ctx: Ctx<'_, '_>) {
     match effect {
-        Effect::Send { to, message } => turn.send(to, message),
-        Effect::Note(note) => turn.note(note),
+        Effect::Send { to, message } => ctx.send(to, message),
+        Effect::Trace(event) => ctx.trace(event),
         _ => {}
     }
 }

@@ -1,159 +1,240 @@
 //! Handles requests from workload clients.
 
-use super::database::{Database, Out};
-use super::machine::{Kept, Write};
-use super::message::{Ask, Asked, End, Heard, Left, Met, Note, Said};
+use super::database::{Ctx, Database};
+use super::machine::{CommitBatch, DatabaseWrite};
+use super::message::{
+    ConflictDetail, DatabaseEvent, TxnAttemptOutcome, WorkloadCommit, WorkloadOp, WorkloadReply,
+    WorkloadRequest, WorkloadResponse,
+};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_isolation::{Answer, Busy, Failure, Filter, Statement, Step, TransactionId};
+use shardlab_isolation::{
+    Filter, Statement, StatementOutput, StatementStatus, TransactionId, TxnError, WaitPolicy,
+};
 
 #[derive(Clone, Debug)]
-pub(super) struct Served {
+pub(super) struct ClientConnection {
     /// Attempt ID and statement index.
-    last: (u32, u32),
-    pub(super) id: Option<TransactionId>,
+    last_request: (u32, u32),
+    pub(super) txn: Option<TransactionId>,
     /// The first transaction since the last commit. Retries inherit its age.
-    first_try: Option<TransactionId>,
+    first_attempt: Option<TransactionId>,
 }
 
 impl Database {
-    pub(super) fn serve(&mut self, from: NodeId, asked: &Asked, turn: Out<'_, '_>) {
-        let Asked { client, turn: tried, step, ask } = asked;
-        let who = (from, *client);
-        let known = self.served.get(&who).map(|served| served.last);
-        let late = |(last, _): (u32, u32)| (tried.wrapping_sub(last) as i32) < 0;
-        if known.is_some_and(|last| late(last) || last.0 == *tried && last.1 >= *step) {
+    pub(super) fn serve(&mut self, from: NodeId, request: &WorkloadRequest, ctx: Ctx<'_, '_>) {
+        let WorkloadRequest { client, attempt, step, op } = request;
+        let client_key = (from, *client);
+        let previous = self.clients.get(&client_key).map(|connection| connection.last_request);
+        let is_stale = |(last, _): (u32, u32)| (attempt.wrapping_sub(last) as i32) < 0;
+        if previous.is_some_and(|last| is_stale(last) || last.0 == *attempt && last.1 >= *step) {
             // A duplicate, or part of an abandoned attempt.
             return;
         }
         if *step == 0 {
             // A new attempt aborts the client's previous transaction.
-            if let Some(open) = self.served.get(&who).and_then(|served| served.id) {
+            if let Some(open) = self.clients.get(&client_key).and_then(|connection| connection.txn)
+            {
                 self.engine.abort(open);
-                self.ended(open, false);
+                self.record_end(open, false);
             }
             let id = self.engine.begin(self.level);
-            let first = self.served.get(&who).and_then(|served| served.first_try).unwrap_or(id);
-            self.engine.keep_age(id, first);
-            self.askers.insert(id, *client);
-            self.served
-                .insert(who, Served { last: (*tried, 0), id: Some(id), first_try: Some(first) });
+            let first = self
+                .clients
+                .get(&client_key)
+                .and_then(|connection| connection.first_attempt)
+                .unwrap_or(id);
+            self.engine.inherit_age(id, first);
+            self.client_ids.insert(id, *client);
+            self.clients.insert(
+                client_key,
+                ClientConnection {
+                    last_request: (*attempt, 0),
+                    txn: Some(id),
+                    first_attempt: Some(first),
+                },
+            );
         }
-        self.tick(turn);
-        let Some(served) = self.served.get_mut(&who).filter(|it| it.last.0 == *tried) else {
+        self.observe_clock(ctx);
+        let Some(connection) =
+            self.clients.get_mut(&client_key).filter(|it| it.last_request.0 == *attempt)
+        else {
             // This may be a duplicate of a commit that succeeded before the database reopened.
-            let end = if matches!(ask, Ask::Commit(_)) { End::Unknown } else { End::Refused };
-            return self.say(who, (*tried, *step), Said::Ended(end), turn);
+            let end = if matches!(op, WorkloadOp::Commit(_)) {
+                TxnAttemptOutcome::Unknown
+            } else {
+                TxnAttemptOutcome::Aborted
+            };
+            return self.send_reply(client_key, (*attempt, *step), WorkloadReply::Ended(end), ctx);
         };
-        served.last.1 = *step;
-        let Some(id) = served.id else {
-            return self.say(who, (*tried, *step), Said::Ended(End::Refused), turn);
+        connection.last_request.1 = *step;
+        let Some(id) = connection.txn else {
+            return self.send_reply(
+                client_key,
+                (*attempt, *step),
+                WorkloadReply::Ended(TxnAttemptOutcome::Aborted),
+                ctx,
+            );
         };
-        let statement = match ask {
-            Ask::Commit(_) => None,
-            Ask::Least => Some(Statement::Read(Filter::All)),
-            Ask::Scan(row, count) => {
-                self.key(row).map(|key| Statement::Read(Filter::Range(key, *count)))
+        let statement = match op {
+            WorkloadOp::Commit(_) => None,
+            WorkloadOp::Min => Some(Statement::Read(Filter::All)),
+            WorkloadOp::Scan(row, count) => {
+                self.intern_key(row).map(|key| Statement::Read(Filter::Range(key, *count)))
             }
-            Ask::Insert(row, value) => self.key(row).map(|key| Statement::Insert(key, *value)),
-            Ask::Read(row, false) => self.key(row).map(|key| Statement::Read(Filter::Key(key))),
-            Ask::Read(row, true) => {
-                self.key(row).map(|key| Statement::Lock(Filter::Key(key), Busy::Wait))
+            WorkloadOp::Insert(row, value) => {
+                self.intern_key(row).map(|key| Statement::Insert(key, *value))
             }
-            Ask::Write(row, change) => {
-                self.key(row).map(|key| Statement::Update(Filter::Key(key), *change))
+            WorkloadOp::Read(row, false) => {
+                self.intern_key(row).map(|key| Statement::Read(Filter::Key(key)))
+            }
+            WorkloadOp::Read(row, true) => {
+                self.intern_key(row).map(|key| Statement::Lock(Filter::Key(key), WaitPolicy::Wait))
+            }
+            WorkloadOp::Write(row, change) => {
+                self.intern_key(row).map(|key| Statement::Update(Filter::Key(key), *change))
             }
         };
-        let came = match (ask, statement) {
-            (Ask::Commit(_), _) => self.engine.commit(id),
+        let result = match (op, statement) {
+            (WorkloadOp::Commit(_), _) => self.engine.commit(id),
             (_, Some(statement)) => self.engine.execute(id, statement),
             // The row limit is reached.
-            (_, None) => Step::Failed(Failure::Busy),
+            (_, None) => StatementStatus::Failed(TxnError::Busy),
         };
-        match (ask, came) {
-            (Ask::Commit(by), Step::Done(Answer::Ended(true))) => {
-                self.commit(who, id, *by, turn);
+        match (op, result) {
+            (
+                WorkloadOp::Commit(expected_delta),
+                StatementStatus::Done(StatementOutput::Ended(true)),
+            ) => {
+                self.commit(client_key, id, *expected_delta, ctx);
             }
-            (_, came) => self.answer(who, id, came, turn),
+            (_, result) => self.respond(client_key, id, result, ctx),
         }
-        self.go_on(turn);
+        self.run_ready(ctx);
     }
 
     /// Sends a statement's result, unless it is blocked.
-    pub(super) fn answer(
+    pub(super) fn respond(
         &mut self,
-        who: (NodeId, u32),
+        client_key: (NodeId, u32),
         id: TransactionId,
-        came: Step,
-        turn: Out<'_, '_>,
+        result: StatementStatus,
+        ctx: Ctx<'_, '_>,
     ) {
-        let Some(served) = self.served.get_mut(&who) else { return };
-        let at = served.last;
-        let said = match came {
-            Step::Waits(_) => return,
-            Step::Done(Answer::Rows(rows)) => Said::Row(rows.iter().map(|(_, value)| *value).min()),
-            Step::Done(Answer::Changed(_)) => Said::Done,
-            Step::Done(Answer::Ended(_) | Answer::Marked) | Step::Failed(_) => {
-                Said::Ended(End::Refused)
+        let Some(connection) = self.clients.get_mut(&client_key) else { return };
+        let request_id = connection.last_request;
+        let reply = match result {
+            StatementStatus::Blocked(_) => return,
+            StatementStatus::Done(StatementOutput::Rows(rows)) => {
+                WorkloadReply::NamedRow(rows.iter().map(|(_, value)| *value).min())
             }
+            StatementStatus::Done(StatementOutput::Changed(_)) => WorkloadReply::Done,
+            StatementStatus::Done(StatementOutput::Ended(_) | StatementOutput::Savepoint)
+            | StatementStatus::Failed(_) => WorkloadReply::Ended(TxnAttemptOutcome::Aborted),
         };
-        let mut why = Met::default();
-        if said == Said::Ended(End::Refused) {
-            served.id = None;
-            why = self.met(id).unwrap_or_default();
+        let mut conflict = ConflictDetail::default();
+        if reply == WorkloadReply::Ended(TxnAttemptOutcome::Aborted) {
+            connection.txn = None;
+            conflict = self.describe_conflict(id).unwrap_or_default();
             self.engine.abort(id);
-            self.ended(id, false);
+            self.record_end(id, false);
         }
-        self.reply(who.0, Heard { client: who.1, turn: at.0, step: at.1, said, why }, turn);
+        self.send_response(
+            client_key.0,
+            WorkloadResponse {
+                client: client_key.1,
+                attempt: request_id.0,
+                step: request_id.1,
+                reply,
+                conflict,
+            },
+            ctx,
+        );
     }
 
     /// Logs the end of a transaction. The checker receives it with the next commit.
-    fn ended(&mut self, id: TransactionId, is_kept: bool) {
-        if let Some(story) = &mut self.story {
-            story.accesses.extend(self.engine.accesses());
-            story.ended.push((id, is_kept));
-            story.tracked = self.engine.tracked_reads();
+    fn record_end(&mut self, id: TransactionId, is_committed: bool) {
+        if let Some(access_log) = &mut self.access_log {
+            access_log.accesses.extend(self.engine.take_accesses());
+            access_log.ended.push((id, is_committed));
+            access_log.tracked_reads = self.engine.tracked_reads();
         }
     }
 
     /// Persists a committed transaction, then acknowledges it.
-    fn commit(&mut self, who: (NodeId, u32), id: TransactionId, by: i64, turn: Out<'_, '_>) {
-        let Some(served) = self.served.get_mut(&who) else { return };
-        let at = served.last;
-        (served.id, served.first_try) = (None, None);
-        let written = self.engine.written(id);
-        let kept = written.into_iter().map(|(key, value)| (self.name(key), value));
-        let kept: Vec<_> = kept.collect();
-        self.engine.collect();
-        self.askers.extract_if(..self.engine.first_known(), |_, _| true).for_each(drop);
-        self.ended(id, true);
-        let story = self.story.as_mut().map(core::mem::take).unwrap_or_default();
-        let note = Note::Kept(Rc::new(Left { rows: kept.clone(), by, story }));
-        if self.early {
-            turn.note(note);
-            self.say(who, at, Said::Ended(End::Committed), turn);
-            turn.save(Write::Rows(Kept(kept)));
+    fn commit(
+        &mut self,
+        client_key: (NodeId, u32),
+        id: TransactionId,
+        expected_delta: i64,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let Some(connection) = self.clients.get_mut(&client_key) else { return };
+        let request_id = connection.last_request;
+        (connection.txn, connection.first_attempt) = (None, None);
+        let written = self.engine.write_set(id);
+        let write_set = written.into_iter().map(|(key, value)| (self.row_name(key), value));
+        let write_set: Vec<_> = write_set.collect();
+        self.engine.collect_garbage();
+        self.client_ids.extract_if(..self.engine.first_retained(), |_, _| true).for_each(drop);
+        self.record_end(id, true);
+        let access_log = self.access_log.as_mut().map(core::mem::take).unwrap_or_default();
+        let event = DatabaseEvent::WorkloadCommitted(Rc::new(WorkloadCommit {
+            rows: write_set.clone(),
+            expected_delta,
+            access_log,
+        }));
+        if self.early_ack {
+            ctx.trace(event);
+            self.send_reply(
+                client_key,
+                request_id,
+                WorkloadReply::Ended(TxnAttemptOutcome::Committed),
+                ctx,
+            );
+            ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
             return;
         }
-        if !kept.is_empty() || self.confirms {
-            turn.save(Write::Rows(Kept(kept)));
+        if !write_set.is_empty() || self.log_read_only {
+            ctx.persist(DatabaseWrite::Rows(CommitBatch(write_set)));
         }
-        turn.fence();
-        turn.note(note);
-        self.say(who, at, Said::Ended(End::Committed), turn);
+        ctx.fence();
+        ctx.trace(event);
+        self.send_reply(
+            client_key,
+            request_id,
+            WorkloadReply::Ended(TxnAttemptOutcome::Committed),
+            ctx,
+        );
     }
 
-    fn say(&self, who: (NodeId, u32), at: (u32, u32), said: Said, turn: Out<'_, '_>) {
-        let why = Met::default();
-        self.reply(who.0, Heard { client: who.1, turn: at.0, step: at.1, said, why }, turn);
+    fn send_reply(
+        &self,
+        client_key: (NodeId, u32),
+        request_id: (u32, u32),
+        reply: WorkloadReply,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let conflict = ConflictDetail::default();
+        self.send_response(
+            client_key.0,
+            WorkloadResponse {
+                client: client_key.1,
+                attempt: request_id.0,
+                step: request_id.1,
+                reply,
+                conflict,
+            },
+            ctx,
+        );
     }
 
     /// Waits for pending writes, so that no response depends on non-durable state.
-    fn reply(&self, to: NodeId, heard: Heard, turn: Out<'_, '_>) {
-        if !self.early {
-            turn.fence();
+    fn send_response(&self, to: NodeId, response: WorkloadResponse, ctx: Ctx<'_, '_>) {
+        if !self.early_ack {
+            ctx.fence();
         }
-        turn.send(to, heard.into());
+        ctx.send(to, response.into());
     }
 }

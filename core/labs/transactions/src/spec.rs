@@ -1,179 +1,178 @@
 //! Database options: `like mysql repeatable-read, x = 10, y = 20`, or `100 rows = 10, 32 clients
 //! transfer`.
 
-use super::level::{self, BOOKS, Book};
-use super::load::{CLIENTS_MAX, Load};
+use super::level::{self, DatabaseProduct, PRODUCTS};
+use super::workload::{MAX_CLIENTS, TxnWorkload};
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use shardlab_base::Span;
-use shardlab_base::text::Entry;
+use shardlab_base::Duration;
+use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::quantity::{Quantity, Unit};
-use shardlab_base::text::reader::{Read, Reader, range};
-use shardlab_isolation::{Deadlocks, Level};
+use shardlab_base::text::reader::{ParseResult, Reader, range};
+use shardlab_isolation::{DeadlockPolicy, IsolationLevel};
 use shardlab_raft as raft;
 
-pub const ROWS_MAX: usize = 500;
+pub const MAX_ROWS: usize = 500;
 /// Limit on individually named rows, which are all displayed.
-pub const NAMED_MAX: usize = 64;
+pub const MAX_NAMED_ROWS: usize = 64;
 
-const REPLICAS_MAX: u64 = 9;
+const MAX_REPLICAS: u64 = 9;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
-    pub book: Book,
+    pub product: DatabaseProduct,
     /// The default isolation level.
-    pub level: Level,
+    pub level: IsolationLevel,
     /// Initial rows.
     pub rows: Vec<(Arc<str>, i64)>,
-    pub load: Option<Load>,
+    pub workload: Option<TxnWorkload>,
     pub replicas: u32,
-    pub election: (Span, Span),
-    pub deadlocks: Deadlocks,
+    pub election_timeout: (Duration, Duration),
+    pub deadlocks: DeadlockPolicy,
     /// Timestamps come from a hybrid logical clock instead of an oracle.
-    pub hybrid: bool,
+    pub hybrid_clock: bool,
 }
 
 impl Default for Spec {
     fn default() -> Self {
-        let book = Book::default();
+        let product = DatabaseProduct::default();
         Self {
-            book,
-            level: book.usual(),
+            product,
+            level: product.default_level(),
             rows: Vec::new(),
-            load: None,
+            workload: None,
             replicas: 1,
-            deadlocks: Deadlocks::Detect,
-            hybrid: false,
-            election: raft::Config::default().election,
+            deadlocks: DeadlockPolicy::Detect,
+            hybrid_clock: false,
+            election_timeout: raft::Config::default().election_timeout,
         }
     }
 }
 
 impl Spec {
     /// Parses `like PRODUCT`, a level, or both.
-    fn rules(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
+    fn parse_isolation(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.accept("like") {
-            let Some(token) = reader.take() else {
-                return reader
-                    .refuse(String::from("Like what? Such as: like mysql repeatable-read"));
+            let Some(token) = reader.next_token() else {
+                return reader.fail(String::from("Like what? Such as: like mysql repeatable-read"));
             };
-            let said = if token.raw == "postgresql" { "postgres" } else { token.raw };
-            let Some((book, _)) = BOOKS.iter().find(|(_, (word, _))| *word == said) else {
-                let words: Vec<Entry> = BOOKS.iter().map(|(_, entry)| *entry).collect();
+            let name = if token.raw == "postgresql" { "postgres" } else { token.raw };
+            let Some((product, _)) = PRODUCTS.iter().find(|(_, (word, _))| *word == name) else {
+                let words: Vec<KeywordDoc> = PRODUCTS.iter().map(|(_, entry)| *entry).collect();
                 return reader.unknown("database", token, &words);
             };
-            (self.book, self.level) = (*book, book.usual());
+            (self.product, self.level) = (*product, product.default_level());
             if reader.peek().is_none_or(|next| next.raw == ",") {
                 return Ok(());
             }
         }
-        let word = level::read(reader)?;
-        match self.book.level(word) {
+        let word = level::parse(reader)?;
+        match self.product.level(word) {
             Some(level) => self.level = level,
             None => {
-                let product = self.book.word();
-                return reader.refuse(format!("There is no level {word} in {product}."));
+                let product_name = self.product.keyword();
+                return reader.fail(format!("There is no level {word} in {product_name}."));
             }
         }
         Ok(())
     }
 
     /// Parses `deadlocks wound-wait`, `timestamps hybrid`, or an isolation level.
-    fn choice(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
+    fn parse_policy(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.accept("deadlocks") {
             self.deadlocks = match reader.word("detect, wound-wait or wait-die")? {
-                "detect" => Deadlocks::Detect,
-                "wound-wait" => Deadlocks::WoundWait,
-                "wait-die" => Deadlocks::WaitDie,
-                word => return reader.neither(word, &["detect", "wound-wait", "wait-die"]),
+                "detect" => DeadlockPolicy::Detect,
+                "wound-wait" => DeadlockPolicy::WoundWait,
+                "wait-die" => DeadlockPolicy::WaitDie,
+                word => return reader.fail_not_one_of(word, &["detect", "wound-wait", "wait-die"]),
             };
         } else if reader.accept("timestamps") {
-            self.hybrid = match reader.word("oracle or hybrid")? {
+            self.hybrid_clock = match reader.word("oracle or hybrid")? {
                 "oracle" => false,
                 "hybrid" => true,
-                word => return reader.neither(word, &["oracle", "hybrid"]),
+                word => return reader.fail_not_one_of(word, &["oracle", "hybrid"]),
             };
         } else {
-            self.rules(reader)?;
+            self.parse_isolation(reader)?;
         }
         Ok(())
     }
 
-    pub fn option(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
-        if reader.ahead().starts_with(|letter: char| letter.is_ascii_digit()) {
-            return self.many(reader);
+    pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        if reader.peek_text().starts_with(|letter: char| letter.is_ascii_digit()) {
+            return self.parse_counted(reader);
         }
-        if let Some(load) = &mut self.load
-            && load.option(reader)?
+        if let Some(workload) = &mut self.workload
+            && workload.parse_option(reader)?
         {
             return Ok(());
         }
         if reader.accept("election") {
-            return self.wait(reader);
+            return self.parse_election_timeout(reader);
         }
         let is_row = reader.peek_second().is_some_and(|token| token.raw == "=");
         if !is_row {
-            return self.choice(reader);
+            return self.parse_policy(reader);
         }
-        let name = name(reader)?;
+        let name = parse_row_name(reader)?;
         reader.accept("=");
-        let value = number(reader)?;
+        let value = parse_value(reader)?;
         if self.rows.iter().any(|(other, _)| *other == name) {
-            return reader.refuse(format!("There is a row {name} already."));
+            return reader.fail(format!("There is a row {name} already."));
         }
-        if self.rows.len() == NAMED_MAX {
-            return reader.refuse(format!("A database has at most {NAMED_MAX} rows by name."));
+        if self.rows.len() == MAX_NAMED_ROWS {
+            return reader.fail(format!("A database has at most {MAX_NAMED_ROWS} rows by name."));
         }
         self.rows.push((name, value));
         Ok(())
     }
 
-    fn wait(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
+    fn parse_election_timeout(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let word = reader.word("how long a machine waits, such as 300ms..600ms")?;
         let span = |amount: Quantity| {
-            let fits =
+            let is_valid =
                 amount.unit == Unit::Time && (10_000..=60_000_000).contains(&amount.millionths);
-            fits.then_some(Span(amount.millionths as u64))
+            is_valid.then_some(Duration(amount.millionths as u64))
         };
-        let both = range(word).and_then(|(low, high)| Some((span(low)?, span(high)?)));
-        let Some(both) = both.filter(|(low, high)| low <= high) else {
-            return reader.refuse(format!(
+        let bounds = range(word).and_then(|(low, high)| Some((span(low)?, span(high)?)));
+        let Some(bounds) = bounds.filter(|(low, high)| low <= high) else {
+            return reader.fail(format!(
                 "{word} is no range of times from 10ms to 60s, such as 300ms..600ms."
             ));
         };
-        self.election = both;
+        self.election_timeout = bounds;
         Ok(())
     }
 
     /// Parses `100 rows = 10`, `32 clients increment` or `3 replicas`.
-    fn many(&mut self, reader: &mut Reader<'_, '_>) -> Read<()> {
+    fn parse_counted(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.peek_second().is_some_and(|token| matches!(token.raw, "replica" | "replicas")) {
-            self.replicas = reader.count("a number of replicas", 1, REPLICAS_MAX)? as u32;
-            reader.take();
+            self.replicas = reader.count("a number of replicas", 1, MAX_REPLICAS)? as u32;
+            reader.next_token();
             return Ok(());
         }
         if reader.peek_second().is_some_and(|token| matches!(token.raw, "client" | "clients")) {
-            let clients = reader.count("a number of clients", 1, CLIENTS_MAX)? as u32;
-            reader.take();
-            self.load = Some(Load::read(clients, reader)?);
+            let clients = reader.count("a number of clients", 1, MAX_CLIENTS)? as u32;
+            reader.next_token();
+            self.workload = Some(TxnWorkload::parse(clients, reader)?);
             return Ok(());
         }
-        let count = reader.count("a number of rows", 1, ROWS_MAX as u64)? as usize;
+        let count = reader.count("a number of rows", 1, MAX_ROWS as u64)? as usize;
         if !reader.accept("rows") && !reader.accept("row") {
-            reader.take();
+            reader.next_token();
             return reader
-                .refuse(String::from("What of? Such as: 100 rows = 10, 32 clients increment"));
+                .fail(String::from("What of? Such as: 100 rows = 10, 32 clients increment"));
         }
-        let value = if reader.accept("=") { number(reader)? } else { 0 };
-        if self.rows.len() + count > ROWS_MAX {
-            return reader.refuse(format!("A database has at most {ROWS_MAX} rows here."));
+        let value = if reader.accept("=") { parse_value(reader)? } else { 0 };
+        if self.rows.len() + count > MAX_ROWS {
+            return reader.fail(format!("A database has at most {MAX_ROWS} rows here."));
         }
         for at in 1..=count {
             let name: Arc<str> = format!("r{at}").into();
             if self.rows.iter().any(|(other, _)| *other == name) {
-                return reader.refuse(format!("There is a row {name} already."));
+                return reader.fail(format!("There is a row {name} already."));
             }
             self.rows.push((name, value));
         }
@@ -181,27 +180,27 @@ impl Spec {
     }
 }
 
-const KEPT: [&str; 5] = ["all", "value", "where", "for", "nothing"];
+const RESERVED_NAMES: [&str; 5] = ["all", "value", "where", "for", "nothing"];
 
-pub fn name(reader: &mut Reader<'_, '_>) -> Read<Arc<str>> {
+pub fn parse_row_name(reader: &mut Reader<'_, '_>) -> ParseResult<Arc<str>> {
     let name = reader.text("the name of a row, such as x")?;
-    if KEPT.contains(&name) {
-        return reader.refuse(format!("A row cannot be called {name}."));
+    if RESERVED_NAMES.contains(&name) {
+        return reader.fail(format!("A row cannot be called {name}."));
     }
     if name.is_empty() || name.len() > 24 || name.contains(['.', '(', ')']) {
         let message = "The name of a row has 1 to 24 letters, and no dots or brackets.";
-        return reader.refuse(String::from(message));
+        return reader.fail(String::from(message));
     }
     Ok(name.into())
 }
 
 /// Limit on absolute values, so that sums cannot overflow.
-const VALUE_MAX: i64 = 1_000_000_000_000;
+const MAX_VALUE: i64 = 1_000_000_000_000;
 
-pub fn number(reader: &mut Reader<'_, '_>) -> Read<i64> {
+pub fn parse_value(reader: &mut Reader<'_, '_>) -> ParseResult<i64> {
     let word = reader.word("a whole number")?;
     match word.parse::<i64>() {
-        Ok(value) if value.abs() <= VALUE_MAX => Ok(value),
-        _ => reader.refuse(format!("{word} is no whole number, such as 10, or it is too large.")),
+        Ok(value) if value.abs() <= MAX_VALUE => Ok(value),
+        _ => reader.fail(format!("{word} is no whole number, such as 10, or it is too large.")),
     }
 }

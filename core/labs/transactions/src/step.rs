@@ -17,30 +17,30 @@
 //! ```
 
 use super::level;
-use super::spec::{name, number};
+use super::spec::{parse_row_name, parse_value};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::hash::tagged;
-use shardlab_base::text::reader::{Read, Reader};
+use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
-use shardlab_isolation::{Busy, Change};
+use shardlab_isolation::{Assignment, WaitPolicy};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub enum Rows {
+pub enum RowPredicate {
     All,
     Named(Vec<Arc<str>>),
     Value(i64),
-    Multiple(i64),
+    MultipleOf(i64),
 }
 
-tagged!(Rows { 0 All, 1 Named(a), 2 Value(a), 3 Multiple(a) });
+tagged!(RowPredicate { 0 All, 1 Named(a), 2 Value(a), 3 MultipleOf(a) });
 
 /// Which snapshot a read-only transaction asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub enum Snapshot {
+pub enum SnapshotChoice {
     Now,
     /// Waits for a safe snapshot, like PostgreSQL's DEFERRABLE.
     Deferrable,
@@ -50,19 +50,19 @@ pub enum Snapshot {
     AtTime(u64),
 }
 
-tagged!(Snapshot { 0 Now, 1 Deferrable, 2 AtCommit(a), 3 AtTime(a) });
+tagged!(SnapshotChoice { 0 Now, 1 Deferrable, 2 AtCommit(a), 3 AtTime(a) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub enum Step {
+pub enum SessionStep {
     /// Optionally overrides the isolation level.
     Begin(Option<&'static str>),
     /// Begins a read-only transaction.
-    ReadOnly(Option<&'static str>, Snapshot),
+    ReadOnly(Option<&'static str>, SnapshotChoice),
     /// With a wait policy, reads FOR UPDATE.
-    Read(Rows, Option<Busy>),
-    Write(Rows, Change),
+    Read(RowPredicate, Option<WaitPolicy>),
+    Write(RowPredicate, Assignment),
     Insert(Arc<str>, i64),
-    Remove(Rows),
+    Remove(RowPredicate),
     Commit,
     Abort,
     Savepoint(Arc<str>),
@@ -70,7 +70,7 @@ pub enum Step {
     Release(Arc<str>),
 }
 
-tagged!(Step {
+tagged!(SessionStep {
     0 Begin(a),
     1 Read(a, b),
     2 Write(a, b),
@@ -85,159 +85,165 @@ tagged!(Step {
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Deed {
+pub struct SessionCommand {
     pub session: Arc<str>,
-    pub step: Step,
+    pub step: SessionStep,
 }
 
 /// Parses the step that starts with the keyword `word`.
-pub fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<Step> {
+pub fn parse(word: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     Ok(match word {
-        "begin" => begin(reader)?,
+        "begin" => parse_begin(reader)?,
         "read" => {
-            let rows = rows(reader)?;
-            Step::Read(rows, lock(reader)?)
+            let rows = parse_rows(reader)?;
+            SessionStep::Read(rows, parse_lock_clause(reader)?)
         }
-        "write" => write(reader)?,
+        "write" => parse_write(reader)?,
         "insert" => {
-            let name = name(reader)?;
-            equals(reader, "insert z = 30")?;
-            Step::Insert(name, number(reader)?)
+            let name = parse_row_name(reader)?;
+            expect_equals(reader, "insert z = 30")?;
+            SessionStep::Insert(name, parse_value(reader)?)
         }
-        "remove" => Step::Remove(rows(reader)?),
-        "commit" => Step::Commit,
-        "savepoint" => Step::Savepoint(point(reader)?),
+        "remove" => SessionStep::Remove(parse_rows(reader)?),
+        "commit" => SessionStep::Commit,
+        "savepoint" => SessionStep::Savepoint(parse_savepoint_name(reader)?),
         "release" => {
             reader.accept("savepoint");
-            Step::Release(point(reader)?)
+            SessionStep::Release(parse_savepoint_name(reader)?)
         }
         "rollback" if reader.accept("to") => {
             reader.accept("savepoint");
-            Step::RollbackTo(point(reader)?)
+            SessionStep::RollbackTo(parse_savepoint_name(reader)?)
         }
-        _ => Step::Abort,
+        _ => SessionStep::Abort,
     })
 }
 
 /// Parses a level, `read only`, and `deferrable` or `as of`, all optional.
-fn begin(reader: &mut Reader<'_, '_>) -> Read<Step> {
+fn parse_begin(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     let is_only = |reader: &Reader<'_, '_>| reader.peek_second().is_some_and(|it| it.raw == "only");
-    let has_level = !matches!(reader.ahead(), "" | "as" | "deferrable") && !is_only(reader);
-    let level = if has_level { Some(level::read(reader)?) } else { None };
-    let only = is_only(reader) && reader.accept("read") && reader.accept("only");
+    let has_level = !matches!(reader.peek_text(), "" | "as" | "deferrable") && !is_only(reader);
+    let level = if has_level { Some(level::parse(reader)?) } else { None };
+    let read_only = is_only(reader) && reader.accept("read") && reader.accept("only");
     if reader.accept("deferrable") {
-        return Ok(Step::ReadOnly(level, Snapshot::Deferrable));
+        return Ok(SessionStep::ReadOnly(level, SnapshotChoice::Deferrable));
     }
     if !reader.accept("as") {
-        return Ok(if only { Step::ReadOnly(level, Snapshot::Now) } else { Step::Begin(level) });
+        return Ok(if read_only {
+            SessionStep::ReadOnly(level, SnapshotChoice::Now)
+        } else {
+            SessionStep::Begin(level)
+        });
     }
     reader.accept("of");
     let snapshot = match reader.accept("commit") {
-        true => Snapshot::AtCommit(reader.count("a number of commits", 0, u32::MAX.into())?),
-        false => Snapshot::AtTime(reader.time("a time, or a commit: as of commit 2")?.0),
+        true => {
+            SnapshotChoice::AtCommit(reader.count("a number of commits", 0, u32::MAX.into())?)
+        }
+        false => SnapshotChoice::AtTime(reader.duration("a time, or a commit: as of commit 2")?.0),
     };
-    Ok(Step::ReadOnly(level, snapshot))
+    Ok(SessionStep::ReadOnly(level, snapshot))
 }
 
-fn point(reader: &mut Reader<'_, '_>) -> Read<Arc<str>> {
+fn parse_savepoint_name(reader: &mut Reader<'_, '_>) -> ParseResult<Arc<str>> {
     let name = reader.text("the name of a savepoint, such as a")?;
     if name.is_empty() || name.len() > 24 {
-        return reader.refuse(String::from("The name of a savepoint has 1 to 24 letters."));
+        return reader.fail(String::from("The name of a savepoint has 1 to 24 letters."));
     }
     Ok(name.into())
 }
 
-fn equals(reader: &mut Reader<'_, '_>, such: &str) -> Read<()> {
+fn expect_equals(reader: &mut Reader<'_, '_>, example: &str) -> ParseResult<()> {
     if reader.accept("=") {
         return Ok(());
     }
-    reader.take();
-    reader.refuse(format!("Here should be =, such as: {such}"))
+    reader.next_token();
+    reader.fail(format!("Here should be =, such as: {example}"))
 }
 
 /// Parses `x y`, `x, y`, `all`, `where value = 30` or `where value % 3 = 0`.
-fn rows(reader: &mut Reader<'_, '_>) -> Read<Rows> {
+fn parse_rows(reader: &mut Reader<'_, '_>) -> ParseResult<RowPredicate> {
     if reader.accept("all") {
-        return Ok(Rows::All);
+        return Ok(RowPredicate::All);
     }
     if reader.accept("where") {
-        return condition(reader);
+        return parse_condition(reader);
     }
-    let mut names = Vec::from([name(reader)?]);
+    let mut names = Vec::from([parse_row_name(reader)?]);
     while reader.accept(",")
-        || reader.peek().is_some_and(|it| it.kind != TokenKind::Mark && it.raw != "for")
+        || reader.peek().is_some_and(|it| it.kind != TokenKind::Punct && it.raw != "for")
     {
-        names.push(name(reader)?);
+        names.push(parse_row_name(reader)?);
     }
-    Ok(Rows::Named(names))
+    Ok(RowPredicate::Named(names))
 }
 
-fn condition(reader: &mut Reader<'_, '_>) -> Read<Rows> {
-    const SUCH: &str = "where value = 30, or where value % 3 = 0";
+fn parse_condition(reader: &mut Reader<'_, '_>) -> ParseResult<RowPredicate> {
+    const EXAMPLE: &str = "where value = 30, or where value % 3 = 0";
     if !reader.accept("value") {
-        reader.take();
-        return reader.refuse(format!("Rows are looked for by their values: {SUCH}"));
+        reader.next_token();
+        return reader.fail(format!("Rows are looked for by their values: {EXAMPLE}"));
     }
     if reader.accept("%") {
-        let of = number(reader)?;
-        equals(reader, SUCH)?;
-        if of < 1 || !reader.accept("0") {
-            reader.take();
-            return reader.refuse(format!("One can ask for multiples only: {SUCH}"));
+        let divisor = parse_value(reader)?;
+        expect_equals(reader, EXAMPLE)?;
+        if divisor < 1 || !reader.accept("0") {
+            reader.next_token();
+            return reader.fail(format!("One can ask for multiples only: {EXAMPLE}"));
         }
-        return Ok(Rows::Multiple(of));
+        return Ok(RowPredicate::MultipleOf(divisor));
     }
-    equals(reader, SUCH)?;
-    Ok(Rows::Value(number(reader)?))
+    expect_equals(reader, EXAMPLE)?;
+    Ok(RowPredicate::Value(parse_value(reader)?))
 }
 
-fn lock(reader: &mut Reader<'_, '_>) -> Read<Option<Busy>> {
+fn parse_lock_clause(reader: &mut Reader<'_, '_>) -> ParseResult<Option<WaitPolicy>> {
     if !reader.accept("for") {
         return Ok(None);
     }
     if !reader.accept("update") {
-        reader.take();
-        return reader.refuse(String::from("For what? Such as: read x for update"));
+        reader.next_token();
+        return reader.fail(String::from("For what? Such as: read x for update"));
     }
     if reader.accept("skip") {
         reader.accept("locked");
-        return Ok(Some(Busy::Skip));
+        return Ok(Some(WaitPolicy::Skip));
     }
-    Ok(Some(if reader.accept("nowait") { Busy::NoWait } else { Busy::Wait }))
+    Ok(Some(if reader.accept("nowait") { WaitPolicy::NoWait } else { WaitPolicy::Wait }))
 }
 
 /// Parses `x = 11`, `x = x + 5`, `value = value + 10` or `value = 12 where value = 10`.
-fn write(reader: &mut Reader<'_, '_>) -> Read<Step> {
-    const SUCH: &str = "write x = 11, or write x = x + 5";
+fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
+    const EXAMPLE: &str = "write x = 11, or write x = x + 5";
     let all = reader.accept("value");
     let (mut rows, word) = match all {
-        true => (Rows::All, Arc::from("value")),
+        true => (RowPredicate::All, Arc::from("value")),
         false => {
-            let name = name(reader)?;
-            (Rows::Named(Vec::from([name.clone()])), name)
+            let name = parse_row_name(reader)?;
+            (RowPredicate::Named(Vec::from([name.clone()])), name)
         }
     };
-    equals(reader, SUCH)?;
+    expect_equals(reader, EXAMPLE)?;
     let relative = reader.accept(&word);
-    let change = match reader.ahead() {
+    let change = match reader.peek_text() {
         sign @ ("+" | "-") if relative => {
-            reader.take();
-            let by = number(reader)?;
-            Change::By(if sign == "+" { by } else { -by })
+            reader.next_token();
+            let delta = parse_value(reader)?;
+            Assignment::By(if sign == "+" { delta } else { -delta })
         }
         _ if relative => {
-            reader.take();
-            return reader.refuse(format!("More or less than before? Such as: {SUCH}"));
+            reader.next_token();
+            return reader.fail(format!("More or less than before? Such as: {EXAMPLE}"));
         }
-        _ => Change::To(number(reader)?),
+        _ => Assignment::To(parse_value(reader)?),
     };
     if all && reader.accept("where") {
-        rows = condition(reader)?;
+        rows = parse_condition(reader)?;
     }
-    Ok(Step::Write(rows, change))
+    Ok(SessionStep::Write(rows, change))
 }
 
-impl Rows {
+impl RowPredicate {
     /// The predicate in scenario syntax.
     #[must_use]
     pub fn text(&self) -> String {
@@ -245,12 +251,12 @@ impl Rows {
             Self::All => String::from("all"),
             Self::Named(names) => names.join(" "),
             Self::Value(value) => format!("where value = {value}"),
-            Self::Multiple(of) => format!("where value % {of} = 0"),
+            Self::MultipleOf(divisor) => format!("where value % {divisor} = 0"),
         }
     }
 }
 
-impl Step {
+impl SessionStep {
     /// The step in scenario syntax.
     #[must_use]
     pub fn text(&self) -> String {
@@ -260,36 +266,38 @@ impl Step {
             Self::ReadOnly(level, snapshot) => {
                 let begin = Self::Begin(*level).text();
                 match snapshot {
-                    Snapshot::Now => format!("{begin} read only"),
-                    Snapshot::Deferrable => format!("{begin} read only deferrable"),
-                    Snapshot::AtCommit(commits) => format!("{begin} as of commit {commits}"),
-                    Snapshot::AtTime(at) if at % 1_000 == 0 => {
+                    SnapshotChoice::Now => format!("{begin} read only"),
+                    SnapshotChoice::Deferrable => format!("{begin} read only deferrable"),
+                    SnapshotChoice::AtCommit(commits) => format!("{begin} as of commit {commits}"),
+                    SnapshotChoice::AtTime(at) if at % 1_000 == 0 => {
                         format!("{begin} as of {}ms", at / 1_000)
                     }
-                    Snapshot::AtTime(at) => format!("{begin} as of {at}us"),
+                    SnapshotChoice::AtTime(at) => format!("{begin} as of {at}us"),
                 }
             }
-            Self::Read(rows, busy) => {
-                let how = match busy {
+            Self::Read(rows, wait_policy) => {
+                let clause = match wait_policy {
                     None => "",
-                    Some(Busy::Wait) => " for update",
-                    Some(Busy::NoWait) => " for update nowait",
-                    Some(Busy::Skip) => " for update skip locked",
+                    Some(WaitPolicy::Wait) => " for update",
+                    Some(WaitPolicy::NoWait) => " for update nowait",
+                    Some(WaitPolicy::Skip) => " for update skip locked",
                 };
-                format!("read {}{how}", rows.text())
+                format!("read {}{clause}", rows.text())
             }
             Self::Write(rows, change) => {
                 let (name, rest) = match rows {
-                    Rows::Named(names) => (names.join(" "), String::new()),
-                    Rows::All => (String::from("value"), String::new()),
-                    Rows::Value(_) | Rows::Multiple(_) => {
+                    RowPredicate::Named(names) => (names.join(" "), String::new()),
+                    RowPredicate::All => (String::from("value"), String::new()),
+                    RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => {
                         (String::from("value"), format!(" {}", rows.text()))
                     }
                 };
                 let new = match change {
-                    Change::To(value) => value.to_string(),
-                    Change::By(by) if *by < 0 => format!("{name} - {}", by.unsigned_abs()),
-                    Change::By(by) => format!("{name} + {by}"),
+                    Assignment::To(value) => value.to_string(),
+                    Assignment::By(delta) if *delta < 0 => {
+                        format!("{name} - {}", delta.unsigned_abs())
+                    }
+                    Assignment::By(delta) => format!("{name} + {delta}"),
                 };
                 format!("write {name} = {new}{rest}")
             }

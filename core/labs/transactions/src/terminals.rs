@@ -1,96 +1,99 @@
 //! The client side of scripted sessions on a replicated database. Steps are retransmitted until the
 //! leader acknowledges them, and deduplicated by sequence number.
 
-use super::message::{Message, Timer, Typed};
-use super::step::Deed;
-use super::{Process, step::Step};
+use super::message::{Message, StepRequest, Timer};
+use super::step::SessionCommand;
+use super::{Process, step::SessionStep};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::sync::Arc;
-use shardlab_base::machine::Turn;
-use shardlab_base::{NodeId, Span};
+use shardlab_base::machine::Context;
+use shardlab_base::{Duration, NodeId};
 
-const AGAIN: Span = Span::millis(250);
+const RETRANSMIT_TIMEOUT: Duration = Duration::millis(250);
 /// Retry delay while no leader is known.
-const PAUSE: Span = Span::millis(50);
+const ELECTION_BACKOFF: Duration = Duration::millis(50);
 
 #[derive(Clone, Debug, Default)]
 struct Terminal {
     /// Sequence number of the latest step sent.
-    number: u32,
+    seq: u32,
     /// Unacknowledged steps. Only the first is in flight.
-    line: VecDeque<Step>,
+    queue: VecDeque<SessionStep>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Terminals {
     replicas: Rc<[NodeId]>,
     /// Index of the presumed leader in `replicas`.
-    to: usize,
-    heard: bool,
-    all: BTreeMap<Arc<str>, Terminal>,
+    target: usize,
+    target_responded: bool,
+    sessions: BTreeMap<Arc<str>, Terminal>,
 }
 
-type Out<'t, 'a> = &'t mut Turn<'a, Process>;
+type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
 impl Terminals {
     pub(super) fn new(replicas: Rc<[NodeId]>) -> Self {
-        Self { replicas, to: 0, heard: false, all: BTreeMap::new() }
+        Self { replicas, target: 0, target_responded: false, sessions: BTreeMap::new() }
     }
 
     #[must_use]
-    pub fn waiting(&self) -> usize {
-        self.all.values().map(|terminal| terminal.line.len()).sum()
+    pub fn pending_steps(&self) -> usize {
+        self.sessions.values().map(|terminal| terminal.queue.len()).sum()
     }
 
-    pub(super) fn take(&mut self, deed: &Deed, turn: Out<'_, '_>) {
-        let terminal = self.all.entry(deed.session.clone()).or_default();
-        terminal.line.push_back(deed.step.clone());
-        if terminal.line.len() == 1 {
-            terminal.number += 1;
-            self.send(&deed.session, turn);
-            turn.arm(Timer::Type, AGAIN);
+    pub(super) fn on_command(&mut self, command: &SessionCommand, ctx: Ctx<'_, '_>) {
+        let terminal = self.sessions.entry(command.session.clone()).or_default();
+        terminal.queue.push_back(command.step.clone());
+        if terminal.queue.len() == 1 {
+            terminal.seq += 1;
+            self.send(&command.session, ctx);
+            ctx.set_timer(Timer::ResendSteps, RETRANSMIT_TIMEOUT);
         }
     }
 
-    fn send(&self, session: &Arc<str>, turn: Out<'_, '_>) {
-        let Some(terminal) = self.all.get(session) else { return };
-        if let (Some(to), Some(step)) = (self.replicas.get(self.to), terminal.line.front()) {
-            let (session, number, step) = (session.clone(), terminal.number, step.clone());
-            turn.send(*to, Message::Type(Rc::new(Typed { session, number, step })));
+    fn send(&self, session: &Arc<str>, ctx: Ctx<'_, '_>) {
+        let Some(terminal) = self.sessions.get(session) else { return };
+        if let (Some(to), Some(step)) = (self.replicas.get(self.target), terminal.queue.front()) {
+            let (session, seq, step) = (session.clone(), terminal.seq, step.clone());
+            ctx.send(*to, Message::Step(Rc::new(StepRequest { session, seq, step })));
         }
     }
 
     /// Resends unacknowledged steps, to the next replica if the target has not responded.
-    pub(super) fn again(&mut self, turn: Out<'_, '_>) {
-        if self.waiting() > 0 {
-            if !core::mem::take(&mut self.heard) {
-                self.to = (self.to + 1) % self.replicas.len().max(1);
+    pub(super) fn retransmit(&mut self, ctx: Ctx<'_, '_>) {
+        if self.pending_steps() > 0 {
+            if !core::mem::take(&mut self.target_responded) {
+                self.target = (self.target + 1) % self.replicas.len().max(1);
             }
-            self.all.keys().for_each(|session| self.send(session, turn));
-            turn.arm(Timer::Type, AGAIN);
+            self.sessions.keys().for_each(|session| self.send(session, ctx));
+            ctx.set_timer(Timer::ResendSteps, RETRANSMIT_TIMEOUT);
         }
     }
 
     /// Handles a leader hint, which may name its sender.
-    pub(super) fn elsewhere(&mut self, leader: Option<NodeId>, turn: Out<'_, '_>) {
-        let place = leader.and_then(|it| self.replicas.iter().position(|known| *known == it));
-        self.heard = place.is_some();
-        if place == Some(self.to) {
+    pub(super) fn on_redirect(&mut self, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
+        let index = leader.and_then(|it| self.replicas.iter().position(|known| *known == it));
+        self.target_responded = index.is_some();
+        if index == Some(self.target) {
             return;
         }
-        self.to = place.unwrap_or(self.to);
-        turn.arm(Timer::Type, if self.heard { Span::ZERO } else { PAUSE });
+        self.target = index.unwrap_or(self.target);
+        ctx.set_timer(
+            Timer::ResendSteps,
+            if self.target_responded { Duration::ZERO } else { ELECTION_BACKOFF },
+        );
     }
 
-    pub(super) fn answered(&mut self, session: &Arc<str>, number: u32, turn: Out<'_, '_>) {
-        let Some(terminal) = self.all.get_mut(session).filter(|it| it.number == number) else {
+    pub(super) fn on_ack(&mut self, session: &Arc<str>, seq: u32, ctx: Ctx<'_, '_>) {
+        let Some(terminal) = self.sessions.get_mut(session).filter(|it| it.seq == seq) else {
             return;
         };
-        terminal.line.pop_front();
-        if !terminal.line.is_empty() {
-            terminal.number += 1;
-            self.send(session, turn);
+        terminal.queue.pop_front();
+        if !terminal.queue.is_empty() {
+            terminal.seq += 1;
+            self.send(session, ctx);
         }
     }
 }

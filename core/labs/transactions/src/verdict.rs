@@ -1,15 +1,17 @@
 //! Checks a history for Adya's phenomena (Adya, 1999) and gives the anomalies their common names.
 
-use super::history::{Fate, History};
-use super::step::{Rows, Step};
+use super::history::{History, TransactionStatus};
+use super::step::{RowPredicate, SessionStep};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_check::isolation::{self, Anomaly, Dependence, Link, Look, Transactions, judge_exact};
-use shardlab_check::{ABSENT, OPEN, Symbol, Symbols};
+use shardlab_check::isolation::{
+    self, Anomaly, DependencyEdge, DependencyKind, StatementRead, TxnHistory, check_exact,
+};
+use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
 
 /// Isolation anomalies, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -45,7 +47,7 @@ pub enum Phenomenon {
 
 impl Phenomenon {
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn label(self) -> &'static str {
         match self {
             Self::DirtyWrite => "dirty write",
             Self::DirtyRead => "dirty read",
@@ -66,148 +68,168 @@ impl Phenomenon {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Finding {
+pub struct AnomalyFinding {
     pub phenomenon: Phenomenon,
     /// The formal name, such as `G2-item`.
     pub name: &'static str,
     pub rows: Vec<String>,
     /// The dependency cycle or the single forbidden edge, by transaction index.
-    pub links: Vec<Link>,
+    pub links: Vec<DependencyEdge>,
 }
 
-impl Finding {
+impl AnomalyFinding {
     /// For example, `write skew on x, y`.
     #[must_use]
     pub fn text(&self) -> String {
         match self.rows.as_slice() {
-            [] => String::from(self.phenomenon.word()),
-            rows => format!("{} on {}", self.phenomenon.word(), rows.join(", ")),
+            [] => String::from(self.phenomenon.label()),
+            rows => format!("{} on {}", self.phenomenon.label(), rows.join(", ")),
         }
     }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Verdict {
+pub struct IsolationVerdict {
     /// Most severe first.
-    pub findings: Vec<Finding>,
-    pub missed: Vec<isolation::Level>,
+    pub findings: Vec<AnomalyFinding>,
+    pub violated_levels: Vec<isolation::Level>,
     /// Describes a cycle that needs session or real-time order, and so does not violate plain
     /// serializability.
-    pub late: Option<String>,
+    pub realtime_cycle: Option<String>,
 }
 
 #[must_use]
-pub fn judge(history: &History) -> Verdict {
-    let mut words = Symbols::default();
-    let fate = |fate| match fate {
-        Fate::Open => isolation::Fate::Unknown,
-        Fate::Committed => isolation::Fate::Committed,
-        Fate::Aborted => isolation::Fate::Aborted,
+pub fn check_history(history: &History) -> IsolationVerdict {
+    let mut symbols = SymbolTable::default();
+    let status = |status| match status {
+        TransactionStatus::Open => isolation::TxnOutcome::Unknown,
+        TransactionStatus::Committed => isolation::TxnOutcome::Committed,
+        TransactionStatus::Aborted => isolation::TxnOutcome::Aborted,
     };
-    let all = (1..).zip(&history.transactions).map(|(place, it)| isolation::Transaction {
-        client: words.take(&it.session),
+    let all = (1..).zip(&history.transactions).map(|(index, it)| isolation::Transaction {
+        client: symbols.intern(&it.session),
         // Doubling the step indexes places a transaction's end just after its last step.
-        call: 2 * it.from,
-        back: it.until.map_or(OPEN, |until| 2 * until + 1),
-        fate: fate(it.fate),
+        call_time: 2 * it.from,
+        return_time: it.until.map_or(OPEN, |until| 2 * until + 1),
+        outcome: status(it.status),
         accesses: Vec::new(),
-        place,
+        display_id: index,
     });
     let all: Vec<isolation::Transaction> = all.collect();
-    let mut meant: BTreeMap<Symbol, (Arc<str>, i64)> = BTreeMap::new();
+    let mut decoded: BTreeMap<Symbol, (Arc<str>, i64)> = BTreeMap::new();
     let mut versions = Vec::new();
     for (number, version) in (0..).zip(&history.versions) {
-        let key = words.take(&version.row);
-        meant.entry(key).or_default().0 = version.row.clone();
-        let value = version.value.map_or(ABSENT, |value| words.take(&value.to_string()));
-        meant.entry(value).or_default().1 = version.value.unwrap_or_default();
-        let (by, is_kept) = (version.by, version.back.is_none());
-        versions.push(isolation::Version { by, key, number, value, is_kept });
+        let key = symbols.intern(&version.row);
+        decoded.entry(key).or_default().0 = version.row.clone();
+        let value = version.value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
+        decoded.entry(value).or_default().1 = version.value.unwrap_or_default();
+        let (by, is_retained) = (version.writer, version.rolled_back_at.is_none());
+        versions.push(isolation::Version { writer: by, key, number, value, is_retained });
     }
-    let mut looks = Vec::new();
+    let mut predicate_reads = Vec::new();
     for step in &history.steps {
-        let (Some(by), Some(seen)) = (step.transaction, &step.outcome.seen) else { continue };
-        let Some(rows) = looked_for(&step.outcome.step) else { continue };
-        let place = |(row, number): &(Arc<str>, u64)| {
-            Some((words.take(row), history.seen(by, *number)? as u64))
+        let (Some(by), Some(seen)) = (step.transaction, &step.outcome.examined) else { continue };
+        let Some(rows) = predicate_of(&step.outcome.step) else { continue };
+        let index = |(row, number): &(Arc<str>, u64)| {
+            Some((symbols.intern(row), history.version_index(by, *number)? as u64))
         };
-        let gone = history.unseen(by).map(|at| (&history.versions[at].row, at as u64));
-        let is_looked_for = |row: &Arc<str>| match &rows {
-            Rows::Named(names) => names.contains(row),
-            Rows::All | Rows::Value(_) | Rows::Multiple(_) => true,
+        let tombstones =
+            history.implicit_tombstones(by).map(|at| (&history.versions[at].row, at as u64));
+        let in_scope = |row: &Arc<str>| match &rows {
+            RowPredicate::Named(names) => names.contains(row),
+            RowPredicate::All | RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => true,
         };
-        let gone: Vec<(&Arc<str>, u64)> = gone
-            .filter(|(row, _)| is_looked_for(row) && !seen.iter().any(|(other, _)| other == *row))
+        let tombstones: Vec<(&Arc<str>, u64)> = tombstones
+            .filter(|(row, _)| in_scope(row) && !seen.iter().any(|(other, _)| other == *row))
             .collect();
-        let mut seen: Vec<_> = seen.iter().filter_map(place).collect();
-        seen.extend(gone.into_iter().map(|(row, at)| (words.take(row), at)));
+        let mut seen: Vec<_> = seen.iter().filter_map(index).collect();
+        seen.extend(tombstones.into_iter().map(|(row, at)| (symbols.intern(row), at)));
         let seen = seen.into_iter().collect();
         let keys = match &rows {
-            Rows::Named(names) => Some(names.iter().map(|name| words.take(name)).collect()),
-            Rows::All | Rows::Value(_) | Rows::Multiple(_) => None,
+            RowPredicate::Named(names) => {
+                Some(names.iter().map(|name| symbols.intern(name)).collect())
+            }
+            RowPredicate::All | RowPredicate::Value(_) | RowPredicate::MultipleOf(_) => None,
         };
-        looks.push(Look { by, keys, fits: fitting(rows, &meant), seen });
+        predicate_reads.push(StatementRead {
+            reader: by,
+            keys,
+            predicate: matcher(rows, &decoded),
+            seen,
+        });
     }
-    let found = judge_exact(&Transactions { all, words }, &versions, &looks);
-    let (weakest, stronger) = found.missed();
-    let missed = weakest.into_iter().chain(stronger).collect();
-    let writes = |at: u32| history.versions.iter().any(|version| version.by == Some(at));
-    let is_late = |it: &Anomaly| it.name.ends_with("-process") || it.name.ends_with("-realtime");
-    let (late, anomalies): (Vec<_>, Vec<_>) = found.anomalies.into_iter().partition(is_late);
-    let late = late.first().map(|it| against_time(history, it));
-    Verdict { findings: findings(&writes, anomalies), missed, late }
+    let report =
+        check_exact(&TxnHistory { transactions: all, symbols }, &versions, &predicate_reads);
+    let (weakest, stronger) = report.violated_levels();
+    let violated_levels = weakest.into_iter().chain(stronger).collect();
+    let has_writes = |at: u32| history.versions.iter().any(|version| version.writer == Some(at));
+    let is_realtime =
+        |it: &Anomaly| it.name.ends_with("-process") || it.name.ends_with("-realtime");
+    let (realtime_cycle, anomalies): (Vec<_>, Vec<_>) =
+        report.anomalies.into_iter().partition(is_realtime);
+    let realtime_cycle = realtime_cycle.first().map(|it| describe_realtime_cycle(history, it));
+    IsolationVerdict {
+        findings: classify_anomalies(&has_writes, anomalies),
+        violated_levels,
+        realtime_cycle,
+    }
 }
 
-fn against_time(history: &History, anomaly: &Anomaly) -> String {
+fn describe_realtime_cycle(history: &History, anomaly: &Anomaly) -> String {
     let name = |at: u32| history.transactions.get(at as usize).map_or("", |it| &*it.session);
-    let told = anomaly.links.iter().map(|link| {
+    let edges = anomaly.links.iter().map(|link| {
         let (from, to, row) = (name(link.from), name(link.to), &link.key);
-        match link.how {
-            Dependence::Replaced => format!("{to} replaced the {row} of {from}"),
-            Dependence::Read => format!("{to} read the {row} of {from}"),
-            Dependence::Outdated | Dependence::Appeared => {
+        match link.kind {
+            DependencyKind::WriteWrite => format!("{to} replaced the {row} of {from}"),
+            DependencyKind::WriteRead => format!("{to} read the {row} of {from}"),
+            DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => {
                 format!("{from} missed the {row} of {to}")
             }
-            Dependence::Later => format!("{to} began after {from} had committed"),
+            DependencyKind::Order => format!("{to} began after {from} had committed"),
         }
     });
-    format!("{}: {}", anomaly.name, told.collect::<Vec<_>>().join(", "))
+    format!("{}: {}", anomaly.name, edges.collect::<Vec<_>>().join(", "))
 }
 
-pub(super) fn looked_for(step: &Step) -> Option<Rows> {
+pub(super) fn predicate_of(step: &SessionStep) -> Option<RowPredicate> {
     match step {
-        Step::Read(rows, _) | Step::Write(rows, _) | Step::Remove(rows) => Some(rows.clone()),
-        Step::Insert(name, _) => Some(Rows::Named(Vec::from([name.clone()]))),
-        Step::Begin(_)
-        | Step::ReadOnly(..)
-        | Step::Commit
-        | Step::Abort
-        | Step::Savepoint(_)
-        | Step::RollbackTo(_)
-        | Step::Release(_) => None,
+        SessionStep::Read(rows, _) | SessionStep::Write(rows, _) | SessionStep::Remove(rows) => {
+            Some(rows.clone())
+        }
+        SessionStep::Insert(name, _) => Some(RowPredicate::Named(Vec::from([name.clone()]))),
+        SessionStep::Begin(_)
+        | SessionStep::ReadOnly(..)
+        | SessionStep::Commit
+        | SessionStep::Abort
+        | SessionStep::Savepoint(_)
+        | SessionStep::RollbackTo(_)
+        | SessionStep::Release(_) => None,
     }
 }
 
 /// Evaluates a predicate on an interned row name and value.
-fn fitting(
-    rows: Rows,
-    meant: &BTreeMap<Symbol, (Arc<str>, i64)>,
+fn matcher(
+    rows: RowPredicate,
+    decoded: &BTreeMap<Symbol, (Arc<str>, i64)>,
 ) -> impl Fn(Symbol, Symbol) -> bool + '_ {
     move |key, value| {
-        let (name, number) = (meant.get(&key), meant.get(&value));
+        let (name, number) = (decoded.get(&key), decoded.get(&value));
         let number = number.map_or(0, |(_, number)| *number);
         match &rows {
-            Rows::All => true,
-            Rows::Named(names) => name.is_some_and(|(name, _)| names.contains(name)),
-            Rows::Value(wanted) => number == *wanted,
-            Rows::Multiple(of) => number.checked_rem(*of) == Some(0),
+            RowPredicate::All => true,
+            RowPredicate::Named(names) => name.is_some_and(|(name, _)| names.contains(name)),
+            RowPredicate::Value(expected) => number == *expected,
+            RowPredicate::MultipleOf(divisor) => number.checked_rem(*divisor) == Some(0),
         }
     }
 }
 
 /// Names the anomalies, omitting a non-repeatable read that a lost update already explains.
-pub(super) fn findings(writes: &dyn Fn(u32) -> bool, anomalies: Vec<Anomaly>) -> Vec<Finding> {
-    let mut findings: Vec<Finding> = Vec::new();
+pub(super) fn classify_anomalies(
+    has_writes: &dyn Fn(u32) -> bool,
+    anomalies: Vec<Anomaly>,
+) -> Vec<AnomalyFinding> {
+    let mut findings: Vec<AnomalyFinding> = Vec::new();
     for Anomaly { name, links, .. } in anomalies {
         // These refine another anomaly and show only in the violated levels.
         if matches!(name, "G-cursor" | "G-monotonic" | "G-MSR" | "predicate-read-miss") {
@@ -220,8 +242,8 @@ pub(super) fn findings(writes: &dyn Fn(u32) -> bool, anomalies: Vec<Anomaly>) ->
             }
         }
         rows.sort();
-        let phenomenon = phenomenon(writes, name, &links, rows.len());
-        findings.push(Finding { phenomenon, name, rows, links });
+        let phenomenon = phenomenon(has_writes, name, &links, rows.len());
+        findings.push(AnomalyFinding { phenomenon, name, rows, links });
     }
     let lost = findings.iter().find(|it| it.phenomenon == Phenomenon::LostUpdate);
     let lost = lost.map(|it| it.rows.clone());
@@ -230,7 +252,12 @@ pub(super) fn findings(writes: &dyn Fn(u32) -> bool, anomalies: Vec<Anomaly>) ->
     findings
 }
 
-fn phenomenon(writes: &dyn Fn(u32) -> bool, name: &str, links: &[Link], rows: usize) -> Phenomenon {
+fn phenomenon(
+    has_writes: &dyn Fn(u32) -> bool,
+    name: &str,
+    links: &[DependencyEdge],
+    rows: usize,
+) -> Phenomenon {
     match name {
         "G0" => Phenomenon::DirtyWrite,
         "G1a" => Phenomenon::DirtyRead,
@@ -241,10 +268,10 @@ fn phenomenon(writes: &dyn Fn(u32) -> bool, name: &str, links: &[Link], rows: us
         "G-single-item" => Phenomenon::ReadSkew,
         "G-single" => Phenomenon::Phantom,
         "G-nonadjacent" | "G-nonadjacent-item" => Phenomenon::LongFork,
-        "G2" if links.iter().any(|link| link.how == Dependence::Appeared) => {
+        "G2" if links.iter().any(|link| link.kind == DependencyKind::PredicateReadWrite) => {
             Phenomenon::PhantomSkew
         }
-        "G2-item" if links.iter().any(|link| !writes(link.from)) => Phenomenon::ReadOnly,
+        "G2-item" if links.iter().any(|link| !has_writes(link.from)) => Phenomenon::ReadOnly,
         "G2-item" => Phenomenon::WriteSkew,
         "unwritten-read" => Phenomenon::Vanished,
         _ => Phenomenon::Other,

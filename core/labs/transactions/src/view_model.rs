@@ -3,20 +3,20 @@
 //! Row and session names are `Arc<str>` throughout the lab so that view models can share them and still be `Send`.
 
 use crate::Process;
-use crate::fact::{self, DatabaseFact};
-use crate::load::Load;
+use crate::fact::{self, DatabaseView};
+use crate::workload::TxnWorkload;
 use alloc::vec::Vec;
 use shardlab_runtime::session::Session;
 
 /// The history of one database up to the current time.
 #[must_use]
-pub fn database(session: &Session, cluster: usize) -> Option<DatabaseFact> {
+pub fn database(session: &Session, cluster: usize) -> Option<DatabaseView> {
     fact::database(session.cluster_view::<Process>(cluster)?)
 }
 
 /// The history of every database up to the current time.
 #[must_use]
-pub fn databases(session: &Session) -> Vec<DatabaseFact> {
+pub fn databases(session: &Session) -> Vec<DatabaseView> {
     session.views::<Process>().filter_map(fact::database).collect()
 }
 
@@ -29,9 +29,9 @@ pub fn has_workload(session: &Session) -> bool {
 /// The first Zipf exponent that the scenario specifies, in thousandths.
 #[must_use]
 pub fn zipf_exponent(session: &Session) -> Option<u32> {
-    workloads(session).find_map(|load| load.zipf)
+    workloads(session).find_map(|workload| workload.zipf)
 }
 
-fn workloads(session: &Session) -> impl Iterator<Item = Load> {
-    session.views::<Process>().filter_map(|view| view.spec.kind.get::<Process>()?.load)
+fn workloads(session: &Session) -> impl Iterator<Item = TxnWorkload> {
+    session.views::<Process>().filter_map(|view| view.spec.kind.get::<Process>()?.workload)
 }

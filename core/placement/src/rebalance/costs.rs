@@ -24,7 +24,7 @@ pub struct Replica {
     pub shard: u32,
     pub host: Option<usize>,
     pub cost: u32,
-    pub barred: Vec<usize>,
+    pub excluded_hosts: Vec<usize>,
 }
 
 struct Plan<'p> {
@@ -32,60 +32,66 @@ struct Plan<'p> {
     replicas: &'p [Replica],
     /// The replicas of each shard.
     shards: BTreeMap<u32, Vec<usize>>,
-    places: Vec<Option<usize>>,
+    assignments: Vec<Option<usize>>,
     loads: Vec<u64>,
 }
 
 impl Plan<'_> {
     /// Counts the shard's other replicas in the host's zone; `None` if the host is not allowed.
-    fn crowd(&self, replica: usize, host: usize) -> Option<usize> {
-        let own = &self.replicas[replica];
-        let there =
-            self.hosts.get(host).filter(|it| it.capacity > 0 && !own.barred.contains(&host))?;
-        let others = self.shards.get(&own.shard)?.iter().filter(|it| **it != replica);
-        let mut near = 0;
-        for other in others.filter_map(|it| self.places[*it]) {
+    fn zone_peers(&self, replica: usize, host: usize) -> Option<usize> {
+        let current = &self.replicas[replica];
+        let target = self
+            .hosts
+            .get(host)
+            .filter(|it| it.capacity > 0 && !current.excluded_hosts.contains(&host))?;
+        let others = self.shards.get(&current.shard)?.iter().filter(|it| **it != replica);
+        let mut peers = 0;
+        for other in others.filter_map(|it| self.assignments[*it]) {
             if other == host {
                 return None;
             }
-            near += usize::from(self.hosts[other].zone == there.zone);
+            peers += usize::from(self.hosts[other].zone == target.zone);
         }
-        Some(near)
+        Some(peers)
     }
 
     /// Load plus `extra`, over capacity, in 64.64 fixed point.
-    fn strain(&self, host: usize, more: u32) -> u128 {
-        let load = u128::from(self.loads[host] + u64::from(more));
+    fn utilization(&self, host: usize, extra: u32) -> u128 {
+        let load = u128::from(self.loads[host] + u64::from(extra));
         (load << 64) / u128::from(self.hosts[host].capacity.max(1))
     }
 
     /// The best other host, as (zone peers, utilization, host).
-    fn best(&self, replica: usize) -> Option<(usize, u128, usize)> {
-        let (cost, own) = (self.replicas[replica].cost, self.places[replica]);
-        let rank = |host| Some((self.crowd(replica, host)?, self.strain(host, cost), host));
-        (0..self.hosts.len()).filter(|host| Some(*host) != own).filter_map(rank).min()
+    fn best_host(&self, replica: usize) -> Option<(usize, u128, usize)> {
+        let (cost, current) = (self.replicas[replica].cost, self.assignments[replica]);
+        let rank =
+            |host| Some((self.zone_peers(replica, host)?, self.utilization(host, cost), host));
+        (0..self.hosts.len()).filter(|host| Some(*host) != current).filter_map(rank).min()
     }
 
-    fn lay(&mut self, replica: usize, host: usize) {
+    fn assign(&mut self, replica: usize, host: usize) {
         let cost = u64::from(self.replicas[replica].cost);
-        if let Some(old) = self.places[replica].replace(host) {
+        if let Some(old) = self.assignments[replica].replace(host) {
             self.loads[old] -= cost;
         }
         self.loads[host] += cost;
     }
 
     /// Keeps a replica in place if an equivalent one would move onto its host.
-    fn save_moves(&mut self) {
+    fn cancel_redundant_moves(&mut self) {
         for all in self.shards.values() {
             for &at in all {
-                let own = &self.replicas[at];
+                let current = &self.replicas[at];
                 let takes_over = |other: &usize| {
                     let it = &self.replicas[*other];
-                    let is_like = (it.cost, &it.barred) == (own.cost, &own.barred);
-                    is_like && self.places[*other] == own.host && it.host != own.host
+                    let is_equivalent =
+                        (it.cost, &it.excluded_hosts) == (current.cost, &current.excluded_hosts);
+                    is_equivalent
+                        && self.assignments[*other] == current.host
+                        && it.host != current.host
                 };
                 if let Some(other) = all.iter().copied().find(takes_over) {
-                    self.places.swap(at, other);
+                    self.assignments.swap(at, other);
                 }
             }
         }
@@ -93,16 +99,17 @@ impl Plan<'_> {
 
     /// A new host for a replica that is unassigned, can improve zone diversity or, if `for_load`,
     /// is on an overloaded host.
-    fn better(&self, replica: usize, for_load: bool) -> Option<usize> {
-        let (crowd, strain, to) = self.best(replica)?;
-        let Some(from) = self.places[replica] else { return Some(to) };
-        let here = self.crowd(replica, from)?;
+    fn better_host(&self, replica: usize, for_load: bool) -> Option<usize> {
+        let (zone_peers, utilization, to) = self.best_host(replica)?;
+        let Some(from) = self.assignments[replica] else { return Some(to) };
+        let here = self.zone_peers(replica, from)?;
         let all: u128 = self.loads.iter().map(|it| u128::from(*it)).sum();
-        let whole: u128 = self.hosts.iter().map(|it| u128::from(it.capacity)).sum();
-        let is_over =
-            u128::from(self.loads[from]) * whole > all * u128::from(self.hosts[from].capacity);
-        let relieves = is_over && self.replicas[replica].cost > 0 && strain < self.strain(from, 0);
-        (crowd < here || for_load && crowd == here && relieves).then_some(to)
+        let total_capacity: u128 = self.hosts.iter().map(|it| u128::from(it.capacity)).sum();
+        let is_over = u128::from(self.loads[from]) * total_capacity
+            > all * u128::from(self.hosts[from].capacity);
+        let relieves =
+            is_over && self.replicas[replica].cost > 0 && utilization < self.utilization(from, 0);
+        (zone_peers < here || for_load && zone_peers == here && relieves).then_some(to)
     }
 }
 
@@ -113,11 +120,11 @@ pub fn balance(replicas: &[Replica], hosts: &[Host]) -> Vec<Option<usize>> {
     for (at, replica) in replicas.iter().enumerate() {
         shards.entry(replica.shard).or_default().push(at);
     }
-    let (places, loads) = (alloc::vec![None; replicas.len()], alloc::vec![0; hosts.len()]);
-    let mut plan = Plan { hosts, replicas, shards, places, loads };
+    let (assignments, loads) = (alloc::vec![None; replicas.len()], alloc::vec![0; hosts.len()]);
+    let mut plan = Plan { hosts, replicas, shards, assignments, loads };
     for (at, replica) in replicas.iter().enumerate() {
-        if let Some(host) = replica.host.filter(|host| plan.crowd(at, *host).is_some()) {
-            plan.lay(at, host);
+        if let Some(host) = replica.host.filter(|host| plan.zone_peers(at, *host).is_some()) {
+            plan.assign(at, host);
         }
     }
     let mut order: Vec<usize> = (0..replicas.len()).collect();
@@ -126,14 +133,14 @@ pub fn balance(replicas: &[Replica], hosts: &[Host]) -> Vec<Option<usize>> {
     loop {
         let mut has_moved = false;
         for &at in &order {
-            if let Some(to) = plan.better(at, for_load) {
-                plan.lay(at, to);
+            if let Some(to) = plan.better_host(at, for_load) {
+                plan.assign(at, to);
                 has_moved = true;
             }
         }
         if !has_moved && core::mem::replace(&mut for_load, true) {
-            plan.save_moves();
-            return plan.places;
+            plan.cancel_redundant_moves();
+            return plan.assignments;
         }
     }
 }
@@ -143,38 +150,45 @@ mod tests {
     use super::*;
     use shardlab_base::Rng;
 
-    fn any(rng: &mut Rng, is_free: bool) -> (Vec<Replica>, Vec<Host>) {
-        let host = |_| match is_free {
+    fn random_case(rng: &mut Rng, unconstrained: bool) -> (Vec<Replica>, Vec<Host>) {
+        let host = |_| match unconstrained {
             true => Host { capacity: 1, zone: 0 },
             false => Host { capacity: rng.below(4) as u32, zone: rng.below(3) as u32 },
         };
-        let hosts: Vec<Host> = (0..if is_free { 3 } else { 6 }).map(host).collect();
+        let hosts: Vec<Host> = (0..if unconstrained { 3 } else { 6 }).map(host).collect();
         let replica = |at: u32| Replica {
-            shard: if is_free { at } else { at / 3 },
+            shard: if unconstrained { at } else { at / 3 },
             host: rng.below(8).checked_sub(1).map(|it| it as usize),
             cost: rng.between(1, 9) as u32,
-            barred: (0..hosts.len()).filter(|_| !is_free && rng.below(5) == 0).collect(),
+            excluded_hosts: (0..hosts.len())
+                .filter(|_| !unconstrained && rng.below(5) == 0)
+                .collect(),
         };
-        ((0..if is_free { 7 } else { 24 }).map(replica).collect(), hosts)
+        ((0..if unconstrained { 7 } else { 24 }).map(replica).collect(), hosts)
     }
 
     #[test]
-    fn nothing_lies_where_it_may_not_and_what_is_balanced_stays() {
+    fn respects_constraints_and_is_idempotent() {
         let mut rng = Rng::derive(7, 3);
         for _ in 0..300 {
-            let (mut replicas, hosts) = any(&mut rng, false);
+            let (mut replicas, hosts) = random_case(&mut rng, false);
             let after = balance(&replicas, &hosts);
-            for (at, own) in replicas.iter().enumerate() {
+            for (at, current) in replicas.iter().enumerate() {
                 let others = (at / 3 * 3..at / 3 * 3 + 3).filter(|it| *it != at);
                 let others: Vec<usize> = others.filter_map(|it| after[it]).collect();
-                let may = |it: &usize| {
-                    hosts[*it].capacity > 0 && !own.barred.contains(it) && !others.contains(it)
+                let is_allowed = |it: &usize| {
+                    hosts[*it].capacity > 0
+                        && !current.excluded_hosts.contains(it)
+                        && !others.contains(it)
                 };
-                let near = |host: usize| {
+                let peers = |host: usize| {
                     others.iter().filter(|it| hosts[**it].zone == hosts[host].zone).count()
                 };
-                assert!(after[at].as_ref().is_none_or(may));
-                assert_eq!(after[at].map(near), (0..hosts.len()).filter(may).map(near).min());
+                assert!(after[at].as_ref().is_none_or(is_allowed));
+                assert_eq!(
+                    after[at].map(peers),
+                    (0..hosts.len()).filter(is_allowed).map(peers).min()
+                );
             }
             replicas.iter_mut().zip(&after).for_each(|(it, host)| it.host = *host);
             assert_eq!(balance(&replicas, &hosts), after);
@@ -182,28 +196,32 @@ mod tests {
     }
 
     #[test]
-    fn the_fullest_host_is_less_than_one_shard_from_the_best_of_all_balances() {
+    fn peak_load_is_within_one_shard_of_optimal() {
         let mut rng = Rng::derive(7, 4);
         for _ in 0..100 {
-            let (replicas, hosts) = any(&mut rng, true);
-            let most = |host: &dyn Fn(usize) -> Option<usize>| {
+            let (replicas, hosts) = random_case(&mut rng, true);
+            let peak_load = |host: &dyn Fn(usize) -> Option<usize>| {
                 let load = |of| {
                     (0..7).filter(|it| host(*it) == Some(of)).map(|it| replicas[it].cost).sum()
                 };
                 (0..3).map(load).fold(0, u32::max)
             };
-            let all =
-                (0..3_usize.pow(7)).map(|it| most(&|at| Some(it / 3_usize.pow(at as u32) % 3)));
+            let all = (0..3_usize.pow(7))
+                .map(|it| peak_load(&|at| Some(it / 3_usize.pow(at as u32) % 3)));
             let (best, after) = (all.min().unwrap_or(0), balance(&replicas, &hosts));
             let largest = replicas.iter().map(|it| it.cost).fold(0, u32::max);
-            assert!(most(&|at| after[at]) < best + largest, "{replicas:?}");
+            assert!(peak_load(&|at| after[at]) < best + largest, "{replicas:?}");
         }
     }
 
     #[test]
-    fn of_equal_shards_a_newcomer_gets_its_share_and_nothing_else_moves() {
-        let replica =
-            |shard| Replica { shard, host: Some(shard as usize % 3), cost: 1, barred: Vec::new() };
+    fn equal_shards_move_only_to_new_host() {
+        let replica = |shard| Replica {
+            shard,
+            host: Some(shard as usize % 3),
+            cost: 1,
+            excluded_hosts: Vec::new(),
+        };
         let replicas: Vec<Replica> = (0..24).map(replica).collect();
         let after = balance(&replicas, &[Host { capacity: 1, zone: 0 }; 4]);
         let moved = replicas.iter().zip(after).filter(|(it, to)| it.host != *to);

@@ -1,30 +1,36 @@
 //! Property tests of vertical partitioning.
 
 use proptest::prelude::*;
-use shardlab_placement::column::{Query, Reach, Table};
+use shardlab_placement::column::{AccessPattern, Query, Table};
 use shardlab_test_scale as scale;
 
 fn table() -> impl Strategy<Value = Table> {
     let bytes = prop_oneof![0..100_u64, 1_000..100_000_u64, Just(u64::MAX)];
-    (prop::collection::vec(bytes, 0..12), 0..1_000_000_u64, 0..70_000_u64, 0..100_u64)
-        .prop_map(|(columns, rows, page, header)| Table { columns, rows, page, header })
+    (prop::collection::vec(bytes, 0..12), 0..1_000_000_u64, 0..70_000_u64, 0..100_u64).prop_map(
+        |(columns, rows, page, header)| Table {
+            columns,
+            rows,
+            page_bytes: page,
+            header_bytes: header,
+        },
+    )
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(scale::count(128, 1_000) as u32))]
 
     #[test]
-    fn one_group_is_never_dearer_than_the_whole(
+    fn one_group_never_costs_more_than_the_whole_table(
         table in table(), chosen in prop::collection::btree_set(0..14_usize, 0..6), scan in any::<bool>(),
     ) {
         let chosen: Vec<usize> = chosen.into_iter().collect();
-        let reach = if scan { Reach::Scan } else { Reach::Row };
-        let query = Query { columns: chosen.clone(), reach, share: 1_000_000 };
+        let access = if scan { AccessPattern::Scan } else { AccessPattern::Row };
+        let query = Query { columns: chosen.clone(), access, share: 1_000_000 };
         let rest = (0..table.columns.len()).filter(|at| !chosen.contains(at)).collect();
         let groups = vec![chosen, rest];
-        let (before, after) = (table.read(&table.whole(), &query), table.read(&groups, &query));
+        let (before, after) = (table.bytes_read(&table.unpartitioned(), &query), table.bytes_read(&groups, &query));
         prop_assert!(after <= before || table.columns.is_empty(), "{after} after {before}");
-        prop_assert_eq!(table.mean(&groups, &[query]), after);
+        prop_assert_eq!(table.mean_bytes_read(&groups, &[query]), after);
     }
 
     #[test]
@@ -32,9 +38,9 @@ proptest! {
         let all: Vec<usize> = (0..table.columns.len()).collect();
         let (left, right) = all.split_at(at.min(all.len()));
         let groups = vec![left.to_vec(), right.to_vec()];
-        let query = Query { columns: all.clone(), reach: Reach::Scan, share: 1 };
-        let needed: Vec<usize> = table.needed(&groups, &query);
-        let each = needed.iter().map(|group| table.stored(&groups[*group..=*group]));
-        prop_assert_eq!(table.read(&groups, &query), each.fold(0, u64::saturating_add));
+        let query = Query { columns: all.clone(), access: AccessPattern::Scan, share: 1 };
+        let needed: Vec<usize> = table.groups_needed(&groups, &query);
+        let each = needed.iter().map(|group| table.bytes_stored(&groups[*group..=*group]));
+        prop_assert_eq!(table.bytes_read(&groups, &query), each.fold(0, u64::saturating_add));
     }
 }

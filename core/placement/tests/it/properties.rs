@@ -6,11 +6,13 @@ use std::rc::Rc;
 use proptest::prelude::*;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
-use shardlab_placement::layered::{Cut, Level};
-use shardlab_placement::prune::{prune, question};
-use shardlab_placement::site::{Site, spread};
-use shardlab_placement::slots::Slotting;
-use shardlab_placement::{Layered, Place, Placed, Placement, Range, Spot, Strategy as Way};
+use shardlab_placement::failure_domain::{FailureDomain, spread_replicas};
+use shardlab_placement::layered::{PartitionLevel, PartitionMethod};
+use shardlab_placement::prune::{parse_conditions, prune};
+use shardlab_placement::slots::SlotHash;
+use shardlab_placement::{
+    HashedKey, Layered, NodeSpec, Placement, PlacementMap, Range, Strategy as PlacementStrategy,
+};
 use shardlab_test_scale as scale;
 
 /// Keys tried against every drawn cluster.
@@ -23,45 +25,61 @@ fn nodes() -> impl Strategy<Value = Vec<(String, u32)>> {
     })
 }
 
-fn places(nodes: &[(String, u32)]) -> Vec<Place<'_>> {
+fn node_specs(nodes: &[(String, u32)]) -> Vec<NodeSpec<'_>> {
     let numbered = nodes.iter().zip(0..);
-    numbered.map(|((name, weight), n)| Place { node: NodeId(n), name, weight: *weight }).collect()
+    numbered
+        .map(|((name, weight), n)| NodeSpec { node: NodeId(n), name, weight: *weight })
+        .collect()
 }
 
-fn spot(key: u64) -> Spot<'static> {
-    Spot { position: mix(key), key: &[] }
+fn hashed_key(key: u64) -> HashedKey<'static> {
+    HashedKey { position: mix(key), key: &[] }
 }
 
-fn owners(placement: &Placed, key: u64, count: usize) -> BTreeSet<NodeId> {
-    placement.owners(spot(key), count).as_slice().iter().copied().collect()
+fn owners(placement: &PlacementMap, key: u64, count: usize) -> BTreeSet<NodeId> {
+    placement.owners(hashed_key(key), count).as_slice().iter().copied().collect()
 }
 
 /// Strategies that move keys only to a joining node.
-fn minimal() -> impl Strategy<Value = Way> {
+fn minimal_strategy() -> impl Strategy<Value = PlacementStrategy> {
     prop_oneof![
-        (1..200_u32).prop_map(Way::ring),
-        Just(Way::Rendezvous),
-        Just(Way::Jump),
-        Just(Way::Anchor { capacity: 64 }),
-        (1..30_u32).prop_map(|probes| Way::MultiProbe { probes }),
-        (1..2_000_u32).prop_map(|count| Way::Slots { count, slotting: Slotting::Even }),
+        (1..200_u32).prop_map(PlacementStrategy::ring),
+        Just(PlacementStrategy::Rendezvous),
+        Just(PlacementStrategy::Jump),
+        Just(PlacementStrategy::Anchor { capacity: 64 }),
+        (1..30_u32).prop_map(|probes| PlacementStrategy::MultiProbe { probes }),
+        (1..2_000_u32)
+            .prop_map(|count| PlacementStrategy::Slots { count, slotting: SlotHash::Even }),
     ]
 }
 
-fn every() -> impl Strategy<Value = Way> {
+fn any_strategy() -> impl Strategy<Value = PlacementStrategy> {
     prop_oneof![
-        minimal(),
-        Just(Way::Modulo),
-        (2..9_u32).prop_map(|fan| Way::Skeleton { fan }),
-        (7..3_000_u32).prop_map(|size| Way::Maglev { size }),
-        (1..50_u32).prop_map(|vnodes| Way::Bounded { vnodes, over: 25 }),
-        Just(Way::Slots { count: 16_384, slotting: Slotting::Redis }),
-        Just(Way::Range { splits: Rc::from([]), each: 2, most: None }),
-        Just(Way::List { values: Rc::from([]) }),
-        Just(Way::Directory),
-        Just(Way::Ring { vnodes: 1, circle: shardlab_placement::ring::Circle::Ketama }),
-        Just(Way::Ring { vnodes: 1, circle: shardlab_placement::ring::Circle::Cassandra }),
-        Just(Way::Ring { vnodes: 9, circle: shardlab_placement::ring::Circle::Md5 }),
+        minimal_strategy(),
+        Just(PlacementStrategy::Modulo),
+        (2..9_u32).prop_map(|fan| PlacementStrategy::Skeleton { fanout: fan }),
+        (7..3_000_u32).prop_map(|size| PlacementStrategy::Maglev { size }),
+        (1..50_u32).prop_map(|vnodes| PlacementStrategy::Bounded { vnodes, slack_percent: 25 }),
+        Just(PlacementStrategy::Slots { count: 16_384, slotting: SlotHash::Redis }),
+        Just(PlacementStrategy::Range {
+            splits: Rc::from([]),
+            ranges_per_node: 2,
+            split_threshold: None
+        }),
+        Just(PlacementStrategy::List { values: Rc::from([]) }),
+        Just(PlacementStrategy::Directory),
+        Just(PlacementStrategy::Ring {
+            vnodes: 1,
+            space: shardlab_placement::ring::HashSpace::Ketama
+        }),
+        Just(PlacementStrategy::Ring {
+            vnodes: 1,
+            space: shardlab_placement::ring::HashSpace::Cassandra
+        }),
+        Just(PlacementStrategy::Ring {
+            vnodes: 9,
+            space: shardlab_placement::ring::HashSpace::Md5
+        }),
     ]
 }
 
@@ -69,34 +87,34 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(scale::count(16, 300) as u32))]
 
     #[test]
-    fn keys_move_only_to_the_joining_node(way in minimal(), nodes in nodes()) {
+    fn keys_move_only_to_the_joining_node(way in minimal_strategy(), nodes in nodes()) {
         // Equal weights: by slots, rounding may move one between others.
         let nodes: Vec<(String, u32)> = nodes.into_iter().map(|(name, _)| (name, 100)).collect();
-        let before = Placed::of(&way, &places(&nodes));
+        let before = PlacementMap::with_nodes(&way, &node_specs(&nodes));
         let newcomer = NodeId(nodes.len() as u32);
         let mut after = before.clone();
-        after.join(&Place { node: newcomer, name: "newcomer", weight: 100 });
+        after.join(&NodeSpec { node: newcomer, name: "newcomer", weight: 100 });
         for key in 0..KEYS {
-            let (was, is) = (before.owner(spot(key)), after.owner(spot(key)));
+            let (was, is) = (before.owner(hashed_key(key)), after.owner(hashed_key(key)));
             prop_assert!(was == is || is == Some(newcomer), "{way:?}: {was:?} became {is:?}");
         }
         // Undoing the join restores all owners, except with slots.
-        prop_assume!(!matches!(way, Way::Slots { .. }));
+        prop_assume!(!matches!(way, PlacementStrategy::Slots { .. }));
         after.leave(newcomer);
         for key in 0..KEYS {
-            prop_assert_eq!(before.owner(spot(key)), after.owner(spot(key)), "{:?}", way);
+            prop_assert_eq!(before.owner(hashed_key(key)), after.owner(hashed_key(key)), "{:?}", way);
         }
     }
 
     #[test]
-    fn with_weights_and_copies_a_ring_and_rendezvous_replace_one_by_one(
+    fn weighted_ring_and_rendezvous_replace_at_most_one_replica(
         ring in any::<bool>(), nodes in nodes(), weight in 1..400_u32, copies in 1..6_usize,
     ) {
-        let way = if ring { Way::ring(60) } else { Way::Rendezvous };
-        let before = Placed::of(&way, &places(&nodes));
+        let way = if ring { PlacementStrategy::ring(60) } else { PlacementStrategy::Rendezvous };
+        let before = PlacementMap::with_nodes(&way, &node_specs(&nodes));
         let newcomer = NodeId(nodes.len() as u32);
         let mut after = before.clone();
-        after.join(&Place { node: newcomer, name: "newcomer", weight });
+        after.join(&NodeSpec { node: newcomer, name: "newcomer", weight });
         // Rendezvous draws by weight only where weights differ, and then other numbers.
         let even = |weights: &mut dyn Iterator<Item = u32>| {
             let all: BTreeSet<u32> = weights.collect();
@@ -114,46 +132,46 @@ proptest! {
     }
 
     #[test]
-    fn only_the_keys_of_a_leaving_node_move(way in minimal(), nodes in nodes(), pick in any::<u32>()) {
-        prop_assume!(way != Way::Jump && nodes.len() > 1);
+    fn only_the_keys_of_a_leaving_node_move(way in minimal_strategy(), nodes in nodes(), pick in any::<u32>()) {
+        prop_assume!(way != PlacementStrategy::Jump && nodes.len() > 1);
         let nodes: Vec<(String, u32)> = nodes.into_iter().map(|(name, _)| (name, 100)).collect();
-        let before = Placed::of(&way, &places(&nodes));
+        let before = PlacementMap::with_nodes(&way, &node_specs(&nodes));
         let gone = NodeId(pick % nodes.len() as u32);
         let mut after = before.clone();
         after.leave(gone);
         for key in 0..KEYS {
-            let (was, is) = (before.owner(spot(key)), after.owner(spot(key)));
+            let (was, is) = (before.owner(hashed_key(key)), after.owner(hashed_key(key)));
             prop_assert!(is != Some(gone) && is.is_some());
             prop_assert!(was == is || was == Some(gone), "{way:?}: {was:?} became {is:?}");
         }
     }
 
     #[test]
-    fn copies_stand_on_distinct_nodes_as_many_as_asked_for(
-        way in every(), nodes in nodes(), copies in 1..6_usize,
+    fn requested_replicas_are_on_distinct_nodes(
+        way in any_strategy(), nodes in nodes(), copies in 1..6_usize,
     ) {
-        let placed = Placed::of(&way, &places(&nodes));
+        let placed = PlacementMap::with_nodes(&way, &node_specs(&nodes));
         for key in 0..KEYS {
             let text = format!("t{}:{key}", key % 7);
-            let spot = Spot::of(text.as_bytes());
+            let spot = HashedKey::new(text.as_bytes());
             let of_key = placed.owners(spot, copies);
             let distinct: BTreeSet<NodeId> = of_key.as_slice().iter().copied().collect();
             prop_assert_eq!(distinct.len(), of_key.len());
             prop_assert_eq!(placed.owner(spot), of_key.as_slice().first().copied(), "{:?}", way);
             // A light node may have no slot of a small table, or no point of a weighed ring.
-            let all = !matches!(way, Way::Maglev { .. } | Way::Slots { .. } | Way::Ring { .. });
+            let all = !matches!(way, PlacementStrategy::Maglev { .. } | PlacementStrategy::Slots { .. } | PlacementStrategy::Ring { .. });
             prop_assert!(!all || of_key.len() == copies.min(nodes.len()), "{way:?}");
             prop_assert!(!of_key.is_empty());
         }
     }
 
     #[test]
-    fn copies_span_as_many_regions_and_racks_as_they_can(
-        way in every(), seed in any::<u64>(), count in 2..40_u32, regions in 1..5_u64,
+    fn replicas_maximize_region_and_rack_diversity(
+        way in any_strategy(), seed in any::<u64>(), count in 2..40_u32, regions in 1..5_u64,
         racks in 1..6_u64, copies in 2..6_usize,
     ) {
         let names: Vec<(String, u32)> = (0..count).map(|n| (format!("n{n}"), 100)).collect();
-        let placed = Placed::of(&way, &places(&names));
+        let placed = PlacementMap::with_nodes(&way, &node_specs(&names));
         // Uneven on purpose: most nodes stand together, a few apart.
         let drawn = |node: NodeId, of: u64, salt: u64| {
             let drawn = mix(seed ^ salt ^ mix(u64::from(node.0)));
@@ -161,21 +179,21 @@ proptest! {
         };
         let site = |node: NodeId| {
             let region = drawn(node, regions, 1) as u16;
-            Site { region, rack: region * 10 + drawn(node, racks, 2) as u16 }
+            FailureDomain { region, rack: region * 10 + drawn(node, racks, 2) as u16 }
         };
         let all = || (0..count).map(NodeId);
         // A light node may have no point on a ring or no slot of a small table: it holds nothing.
-        let holders: Vec<NodeId> = placed.walk(spot(0), all());
+        let holders: Vec<NodeId> = placed.preference_list(hashed_key(0), all());
         let different = |nodes: &mut dyn Iterator<Item = NodeId>| {
-            let sites: BTreeSet<Site> = nodes.map(site).collect();
+            let sites: BTreeSet<FailureDomain> = nodes.map(site).collect();
             let regions: BTreeSet<u16> = sites.iter().map(|site| site.region).collect();
             (regions.len(), sites.len())
         };
         let (most_regions, most_racks) = different(&mut holders.iter().copied());
         for key in 0..60 {
             let text = format!("t{}:{key}", key % 7);
-            let spot = Spot::of(text.as_bytes());
-            let owners = spread(&placed, spot, copies, all(), site);
+            let spot = HashedKey::new(text.as_bytes());
+            let owners = spread_replicas(&placed, spot, copies, all(), site);
             let wanted = copies.min(holders.len());
             prop_assert_eq!(owners.len(), wanted, "{:?}", way);
             prop_assert_eq!(owners.as_slice().first().copied(), placed.owner(spot), "{:?}", way);
@@ -186,20 +204,20 @@ proptest! {
     }
 
     #[test]
-    fn a_node_that_comes_shifts_copies_elsewhere_only_to_itself(
+    fn replicas_move_only_to_the_joining_node(
         ring in any::<bool>(), count in 12..40_u32, seed in any::<u64>(), copies in 2..5_usize,
     ) {
         // One region of nearly all, and one of two nodes far behind in most walks.
-        let way = if ring { Way::ring(40) } else { Way::Rendezvous };
+        let way = if ring { PlacementStrategy::ring(40) } else { PlacementStrategy::Rendezvous };
         let names: Vec<(String, u32)> = (0..=count).map(|n| (format!("n{n}"), 100)).collect();
-        let all = places(&names);
-        let before = Placed::of(&way, &all[..count as usize]);
-        let after = Placed::of(&way, &all);
+        let all = node_specs(&names);
+        let before = PlacementMap::with_nodes(&way, &all[..count as usize]);
+        let after = PlacementMap::with_nodes(&way, &all);
         let apart = (seed % u64::from(count)) as u32;
-        let site = |node: NodeId| Site { region: u16::from(node.0 == apart), rack: 0 };
+        let site = |node: NodeId| FailureDomain { region: u16::from(node.0 == apart), rack: 0 };
         for key in 0..100 {
-            let owners = |placed: &Placed, count| -> BTreeSet<NodeId> {
-                let owners = spread(placed, spot(key), copies, (0..count).map(NodeId), site);
+            let owners = |placed: &PlacementMap, count| -> BTreeSet<NodeId> {
+                let owners = spread_replicas(placed, hashed_key(key), copies, (0..count).map(NodeId), site);
                 owners.as_slice().iter().copied().collect()
             };
             let (was, is) = (owners(&before, count), owners(&after, count + 1));
@@ -209,20 +227,20 @@ proptest! {
     }
 
     #[test]
-    fn shares_add_up_to_all_places(way in every(), nodes in nodes()) {
-        let placed = Placed::of(&way, &places(&nodes));
+    fn shares_cover_the_hash_space(way in any_strategy(), nodes in nodes()) {
+        let placed = PlacementMap::with_nodes(&way, &node_specs(&nodes));
         let ids: Vec<NodeId> = (0..nodes.len() as u32).map(NodeId).collect();
         let sum: u32 = placed.shares(&ids).iter().sum();
         // A list without values and a directory without tenants own nothing yet.
-        let empty = matches!(way, Way::List { .. } | Way::Directory);
+        let empty = matches!(way, PlacementStrategy::List { .. } | PlacementStrategy::Directory);
         prop_assert!(empty || (999_000..=1_000_000).contains(&sum), "{way:?}: {sum}");
     }
 
     #[test]
-    fn whatever_comes_and_goes_there_is_an_owner_or_nobody_is_there(
-        way in every(), steps in prop::collection::vec((0..6_u32, 0..3_u32, any::<u32>()), 1..40),
+    fn keys_have_an_owner_unless_the_cluster_is_empty(
+        way in any_strategy(), steps in prop::collection::vec((0..6_u32, 0..3_u32, any::<u32>()), 1..40),
     ) {
-        let mut placed = Placed::new(&way);
+        let mut placed = PlacementMap::new(&way);
         let mut there = BTreeSet::new();
         for (number, what, weight) in steps {
             let node = NodeId(number);
@@ -233,13 +251,13 @@ proptest! {
             } else {
                 // Weights of nought and of a thousand million, twice the same name: all of it.
                 let weight = if weight % 3 == 0 { weight % 1_000_000_000 } else { weight % 500 };
-                placed.join(&Place { node, name: &name, weight });
+                placed.join(&NodeSpec { node, name: &name, weight });
                 there.insert(node);
             }
             for key in 0..20 {
-                match placed.owner(spot(key)) {
+                match placed.owner(hashed_key(key)) {
                     Some(owner) => prop_assert!(there.contains(&owner), "{way:?}"),
-                    None => prop_assert!(there.is_empty() || matches!(way, Way::Ring { .. }), "{way:?}"),
+                    None => prop_assert!(there.is_empty() || matches!(way, PlacementStrategy::Ring { .. }), "{way:?}"),
                 }
             }
         }
@@ -250,33 +268,33 @@ proptest! {
         steps in prop::collection::vec((any::<bool>(), 0..60_u32), 1..60),
     ) {
         let mut range = Range::new(&[], 1);
-        range.join(&Place { node: NodeId(0), name: "n1", weight: 100 });
-        range.join(&Place { node: NodeId(1), name: "n2", weight: 100 });
+        range.join(&NodeSpec { node: NodeId(0), name: "n1", weight: 100 });
+        range.join(&NodeSpec { node: NodeId(1), name: "n2", weight: 100 });
         for (split, at) in steps {
             let key = format!("{at:02}");
-            let before = range.pieces().len();
+            let before = range.partitions().len();
             let done = if split { range.split(key.as_bytes()) } else { range.merge(key.as_bytes()) };
             let change = isize::from(done) * if split { 1 } else { -1 };
-            prop_assert_eq!(range.pieces().len() as isize, before as isize + change);
-            prop_assert!(range.pieces().windows(2).all(|two| two[0].start < two[1].start));
-            prop_assert!(range.pieces()[0].start.is_empty());
+            prop_assert_eq!(range.partitions().len() as isize, before as isize + change);
+            prop_assert!(range.partitions().windows(2).all(|two| two[0].start < two[1].start));
+            prop_assert!(range.partitions()[0].start.is_empty());
             for key in ["", "00", "15", "59", "99", "~"] {
-                prop_assert!(range.owner(Spot::of(key.as_bytes())).is_some());
+                prop_assert!(range.owner(HashedKey::new(key.as_bytes())).is_some());
             }
         }
     }
 
     #[test]
-    fn what_a_question_leaves_out_holds_no_answer(
+    fn pruned_partitions_hold_no_matches(
         low in 0..12_u32, high in 0..12_u32, regions in prop::collection::vec(0..4_usize, 0..3),
         user in 0..50_u32, ask_user in any::<bool>(),
     ) {
         const REGIONS: [&str; 4] = ["eu", "us", "ap", "br"];
         let texts = |values: &[&str]| values.iter().map(|value| Rc::from(*value)).collect();
-        let levels: Rc<[Level]> = Rc::from([
-            Level { column: "region".into(), part: Some(0), cut: Cut::Values(texts(&REGIONS[..3])) },
-            Level { column: "month".into(), part: Some(1), cut: Cut::From(texts(&["03", "06", "09"])) },
-            Level { column: "user".into(), part: Some(2), cut: Cut::Hash(5) },
+        let levels: Rc<[PartitionLevel]> = Rc::from([
+            PartitionLevel { column: "region".into(), part: Some(0), method: PartitionMethod::Values(texts(&REGIONS[..3])) },
+            PartitionLevel { column: "month".into(), part: Some(1), method: PartitionMethod::From(texts(&["03", "06", "09"])) },
+            PartitionLevel { column: "user".into(), part: Some(2), method: PartitionMethod::Hash(5) },
         ]);
         let wanted: Vec<&str> = regions.iter().map(|at| REGIONS[*at]).collect();
         let mut text = format!("month >= {low:02} and month < {high:02}");
@@ -286,7 +304,7 @@ proptest! {
         if ask_user {
             text = format!("{text} and user = {user}");
         }
-        let found = prune(&levels, &question(&text).expect("a question"));
+        let found = prune(&levels, &parse_conditions(&text).expect("a question"));
         let layered = Layered::new(&levels);
         for month in 0..12 {
             for region in REGIONS {
@@ -299,7 +317,7 @@ proptest! {
                     for (level, left) in levels.iter().zip(&found.levels).rev() {
                         let number = rest % level.len() as usize;
                         rest /= level.len() as usize;
-                        read &= left.kept.iter().any(|(kept, _)| *kept as usize == number);
+                        read &= left.remaining.iter().any(|(kept, _)| *kept as usize == number);
                     }
                     prop_assert!(read || !holds, "{text}: {region}:{month:02}:{of}");
                 }
@@ -312,24 +330,30 @@ proptest! {
 #[test]
 fn a_modulo_moves_keys_between_old_nodes() {
     let names: Vec<(String, u32)> = (0..5).map(|n| (format!("n{n}"), 100)).collect();
-    let before = Placed::of(&Way::Modulo, &places(&names[..4]));
-    let after = Placed::of(&Way::Modulo, &places(&names));
-    let aside = (0..KEYS).filter(|key| {
+    let before = PlacementMap::with_nodes(&PlacementStrategy::Modulo, &node_specs(&names[..4]));
+    let after = PlacementMap::with_nodes(&PlacementStrategy::Modulo, &node_specs(&names));
+    let moved_between_old_nodes = (0..KEYS).filter(|key| {
         let (was, is) = (owners(&before, *key, 1), owners(&after, *key, 1));
         was != is && !is.contains(&NodeId(4))
     });
-    assert!(aside.count() > 100);
+    assert!(moved_between_old_nodes.count() > 100);
 }
 
 #[test]
-fn the_order_in_which_nodes_come_does_not_matter_where_names_decide() {
+fn owners_are_independent_of_join_order() {
     let names: Vec<(String, u32)> = (0..9).map(|n| (format!("n{n}"), 60 + 20 * n)).collect();
-    let forward = places(&names);
-    let backward: Vec<Place<'_>> = forward.iter().cloned().rev().collect();
-    for way in [Way::ring(40), Way::Rendezvous, Way::Maglev { size: 4_099 }, Way::Modulo] {
-        let (one, other) = (Placed::of(&way, &forward), Placed::of(&way, &backward));
+    let forward = node_specs(&names);
+    let backward: Vec<NodeSpec<'_>> = forward.iter().cloned().rev().collect();
+    for way in [
+        PlacementStrategy::ring(40),
+        PlacementStrategy::Rendezvous,
+        PlacementStrategy::Maglev { size: 4_099 },
+        PlacementStrategy::Modulo,
+    ] {
+        let (one, other) =
+            (PlacementMap::with_nodes(&way, &forward), PlacementMap::with_nodes(&way, &backward));
         for key in 0..KEYS {
-            assert_eq!(one.owners(spot(key), 3), other.owners(spot(key), 3), "{way:?}");
+            assert_eq!(one.owners(hashed_key(key), 3), other.owners(hashed_key(key), 3), "{way:?}");
         }
     }
 }

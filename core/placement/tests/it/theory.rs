@@ -4,23 +4,23 @@ use std::fmt::Write as _;
 
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
-use shardlab_placement::slots::Slotting;
-use shardlab_placement::{Bounded, Place, Placed, Placement, Spot, Strategy};
+use shardlab_placement::slots::SlotHash;
+use shardlab_placement::{Bounded, HashedKey, NodeSpec, Placement, PlacementMap, Strategy};
 
 const KEYS: u64 = 200_000;
 
-fn spot(key: u64) -> Spot<'static> {
-    Spot { position: mix(key), key: &[] }
+fn hashed_key(key: u64) -> HashedKey<'static> {
+    HashedKey { position: mix(key), key: &[] }
 }
 
 /// Prefixes node names with `layout` to get independent layouts.
-fn placed(strategy: &Strategy, layout: u32, weights: &[u32]) -> Placed {
+fn build_map(strategy: &Strategy, layout: u32, weights: &[u32]) -> PlacementMap {
     let names: Vec<String> = (0..weights.len()).map(|n| format!("{layout}/n{n}")).collect();
-    let places: Vec<Place<'_>> = (0..)
+    let specs: Vec<NodeSpec<'_>> = (0..)
         .zip(names.iter().zip(weights))
-        .map(|(n, (name, weight))| Place { node: NodeId(n), name, weight: *weight })
+        .map(|(n, (name, weight))| NodeSpec { node: NodeId(n), name, weight: *weight })
         .collect();
-    Placed::of(strategy, &places)
+    PlacementMap::with_nodes(strategy, &specs)
 }
 
 fn nodes(count: usize) -> Vec<NodeId> {
@@ -28,32 +28,32 @@ fn nodes(count: usize) -> Vec<NodeId> {
 }
 
 /// The share of keys that one more node moves, and whether any of them went elsewhere.
-fn joined(strategy: &Strategy, count: usize) -> (f64, bool) {
-    let before = placed(strategy, 0, &vec![100; count]);
+fn measure_join(strategy: &Strategy, count: usize) -> (f64, bool) {
+    let before = build_map(strategy, 0, &vec![100; count]);
     let newcomer = NodeId(count as u32);
     let mut after = before.clone();
-    after.join(&Place { node: newcomer, name: "newcomer", weight: 100 });
-    let (mut moved, mut aside) = (0_u32, false);
+    after.join(&NodeSpec { node: newcomer, name: "newcomer", weight: 100 });
+    let (mut moved, mut moved_elsewhere) = (0_u32, false);
     for key in 0..KEYS {
-        let (was, is) = (before.owner(spot(key)), after.owner(spot(key)));
-        moved += u32::from(was != is);
-        aside |= was != is && is != Some(newcomer);
+        let (old, new) = (before.owner(hashed_key(key)), after.owner(hashed_key(key)));
+        moved += u32::from(old != new);
+        moved_elsewhere |= old != new && new != Some(newcomer);
     }
-    (f64::from(moved) / KEYS as f64, aside)
+    (f64::from(moved) / KEYS as f64, moved_elsewhere)
 }
 
 /// Coefficient of variation and max/mean ratio.
 fn evenness(values: &[f64]) -> (f64, f64) {
     let mean = values.iter().sum::<f64>() / values.len() as f64;
     let variance = values.iter().map(|value| (value - mean) * (value - mean)).sum::<f64>();
-    let most = values.iter().copied().fold(0.0, f64::max);
-    ((variance / values.len() as f64).sqrt() / mean, most / mean)
+    let max = values.iter().copied().fold(0.0, f64::max);
+    ((variance / values.len() as f64).sqrt() / mean, max / mean)
 }
 
-fn counts(placed: &Placed, count: usize) -> Vec<f64> {
+fn counts(map: &PlacementMap, count: usize) -> Vec<f64> {
     let mut counts = vec![0.0; count];
     for key in 0..KEYS {
-        if let Some(node) = placed.owner(spot(key)) {
+        if let Some(node) = map.owner(hashed_key(key)) {
             counts[node.0 as usize] += 1.0;
         }
     }
@@ -77,14 +77,14 @@ fn every_strategy_does_what_its_paper_says() {
     let mut table = Table(format!("{:<58} {:>9} {:>9}\n", "claim", "theory", "measured"));
     for count in [4, 10, 100] {
         let n = count as f64;
-        let (moved, aside) = joined(&Strategy::Modulo, count);
+        let (moved, moved_elsewhere) = measure_join(&Strategy::Modulo, count);
         table.line(
             &format!("modulo, {count} to {}: moved", count + 1),
             n / (n + 1.0),
             moved,
             0.003,
         );
-        assert!(aside);
+        assert!(moved_elsewhere);
         for (name, strategy, tolerance) in [
             ("ring, 150 vnodes", Strategy::ring(150), 0.35),
             ("rendezvous", Strategy::Rendezvous, 0.06),
@@ -93,11 +93,11 @@ fn every_strategy_does_what_its_paper_says() {
             ("multi-probe, 21 probes", Strategy::MultiProbe { probes: 21 }, 0.6),
             (
                 "logical, 10,000 shards",
-                Strategy::Slots { count: 10_000, slotting: Slotting::Even },
+                Strategy::Slots { count: 10_000, slotting: SlotHash::Even },
                 0.06,
             ),
         ] {
-            let (moved, aside) = joined(&strategy, count);
+            let (moved, moved_elsewhere) = measure_join(&strategy, count);
             let wanted = 1.0 / (n + 1.0);
             table.line(
                 &format!("{name}, {count} to {}: moved", count + 1),
@@ -105,14 +105,14 @@ fn every_strategy_does_what_its_paper_says() {
                 moved,
                 wanted * tolerance,
             );
-            assert!(!aside, "{name}: keys moved between old nodes");
+            assert!(!moved_elsewhere, "{name}: keys moved between old nodes");
         }
     }
     for vnodes in [1_u32, 10, 50, 100, 150, 200, 500, 1_000] {
         const LAYOUTS: u32 = 8;
         let mut sum = 0.0;
         for layout in 0..LAYOUTS {
-            let ring = placed(&Strategy::ring(vnodes), layout, &[100; 100]);
+            let ring = build_map(&Strategy::ring(vnodes), layout, &[100; 100]);
             let shares: Vec<f64> = ring.shares(&nodes(100)).into_iter().map(f64::from).collect();
             sum += evenness(&shares).0;
         }
@@ -120,47 +120,47 @@ fn every_strategy_does_what_its_paper_says() {
         let claim = format!("ring, 100 nodes, {vnodes} vnodes: deviation over mean");
         table.line(&claim, theory, sum / f64::from(LAYOUTS), theory * 0.12);
     }
-    let (spread, _) = evenness(&counts(&placed(&Strategy::Jump, 0, &[100; 100]), 100));
+    let (spread, _) = evenness(&counts(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
     table.line("jump, 100 nodes: deviation over mean of binomial keys", 0.0222, spread, 0.005);
     for (count, size, extra) in
         [(10, 65_537, 0.0024), (100, 65_537, 0.0055), (100, 655_373, 0.0015)]
     {
         let strategy = Strategy::Maglev { size };
-        let shares = placed(&strategy, 0, &vec![100; count]);
+        let shares = build_map(&strategy, 0, &vec![100; count]);
         let slots: Vec<usize> = nodes(count)
             .iter()
-            .map(|node| shares.pieces().iter().filter(|owner| *owner == node).count())
+            .map(|node| shares.partition_owners().iter().filter(|owner| *owner == node).count())
             .collect();
         let apart = slots.iter().max().unwrap_or(&0) - slots.iter().min().unwrap_or(&0);
         assert!(apart <= 1, "slots differ by {apart}");
-        let (moved, _) = joined(&strategy, count);
+        let (moved, _) = measure_join(&strategy, count);
         let theory = 1.0 / (count as f64 + 1.0) + extra;
         let claim = format!("maglev, {count} nodes, {size} slots: moved by one more");
         table.line(&claim, theory, moved, 0.004);
     }
-    for (over, theory) in [(10, 1.1), (25, 1.25), (50, 1.5), (100, 2.0)] {
-        let mut ring = Bounded::new(1, over);
+    for (slack_percent, theory) in [(10, 1.1), (25, 1.25), (50, 1.5), (100, 2.0)] {
+        let mut ring = Bounded::new(1, slack_percent);
         for node in 0..100 {
             let name = format!("n{node}");
-            ring.join(&Place { node: NodeId(node), name: &name, weight: 100 });
+            ring.join(&NodeSpec { node: NodeId(node), name: &name, weight: 100 });
         }
         let bound = ring.bound(KEYS as u32);
         for key in 0..KEYS {
-            ring.take(mix(key), bound);
+            ring.assign_key(mix(key), bound);
         }
-        let most = ring.loads().values().max().copied().unwrap_or(0);
-        assert!(most <= ring.bound(KEYS as u32));
-        let claim = format!("bounded, {over} % over, one vnode: most over mean");
-        table.line(&claim, theory, f64::from(most) * 100.0 / KEYS as f64, 0.001);
+        let max = ring.loads().values().max().copied().unwrap_or(0);
+        assert!(max <= ring.bound(KEYS as u32));
+        let claim = format!("bounded, {slack_percent} % over, one vnode: most over mean");
+        table.line(&claim, theory, f64::from(max) * 100.0 / KEYS as f64, 0.001);
     }
     for (probes, theory) in [(3, 1.5), (5, 1.25), (11, 1.1), (21, 1.05)] {
-        let layout = |layout| placed(&Strategy::MultiProbe { probes }, layout, &[100; 100]);
+        let layout = |layout| build_map(&Strategy::MultiProbe { probes }, layout, &[100; 100]);
         let peak = |at| evenness(&counts(&layout(at), 100)).1;
         let claim = format!("multi-probe, {probes} probes: most over mean");
         // Two thousand keys a node add some percent of noise at the peak.
         table.line(&claim, theory, (0..6).map(peak).sum::<f64>() / 6.0, 0.12);
     }
-    let weighted = placed(&Strategy::Rendezvous, 0, &[100, 200, 300, 400]);
+    let weighted = build_map(&Strategy::Rendezvous, 0, &[100, 200, 300, 400]);
     for (node, count) in counts(&weighted, 4).into_iter().enumerate() {
         let theory = (node + 1) as f64 / 10.0;
         let claim = format!("rendezvous, weights 1 2 3 4: share of n{}", node + 1);

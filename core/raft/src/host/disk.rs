@@ -15,7 +15,7 @@ pub struct Tombstone {
 }
 
 #[derive(Clone, Debug)]
-pub struct Kept<P: Payload> {
+pub struct GroupStorage<P: Payload> {
     /// Initial membership of a group created at run time.
     pub members: Option<Rc<Membership>>,
     pub disk: RaftDurable<P>,
@@ -24,16 +24,16 @@ pub struct Kept<P: Payload> {
 #[derive(Clone, Debug)]
 pub struct Durable<P: Payload> {
     /// The disk was erased, so an absent group may have existed before.
-    pub emptied: bool,
+    pub wiped: bool,
     /// Assigned by the host's owner.
-    pub name: Option<u64>,
-    pub groups: BTreeMap<GroupId, Kept<P>>,
+    pub disk_id: Option<u64>,
+    pub groups: BTreeMap<GroupId, GroupStorage<P>>,
     pub tombstones: BTreeMap<GroupId, Tombstone>,
 }
 
 impl<P: Payload> Default for Durable<P> {
     fn default() -> Self {
-        Self { emptied: false, name: None, groups: BTreeMap::new(), tombstones: BTreeMap::new() }
+        Self { wiped: false, disk_id: None, groups: BTreeMap::new(), tombstones: BTreeMap::new() }
     }
 }
 
@@ -41,104 +41,104 @@ impl<P: Payload> Durable<P> {
     /// A wiped disk.
     #[must_use]
     pub fn blank() -> Self {
-        Self { emptied: true, ..Self::default() }
+        Self { wiped: true, ..Self::default() }
     }
 
     #[must_use]
-    pub fn fresh(&self) -> RaftDurable<P> {
-        if self.emptied { RaftDurable::blank() } else { RaftDurable::default() }
+    pub fn initial_group_state(&self) -> RaftDurable<P> {
+        if self.wiped { RaftDurable::blank() } else { RaftDurable::default() }
     }
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let groups: u64 = self.groups.values().map(|kept| kept.disk.bytes()).sum();
+        let groups: u64 = self.groups.values().map(|storage| storage.disk.bytes()).sum();
         groups + 8 * self.tombstones.len() as u64
     }
 
     /// Corrupts a record of one group. Returns false if there is none.
-    pub(super) fn damage(&mut self, rng: &mut Rng) -> bool {
+    pub(super) fn corrupt(&mut self, rng: &mut Rng) -> bool {
         let at = rng.below(self.groups.len() as u64) as usize;
         // Try each group, starting from a random one.
         let count = self.groups.len();
         let order: Vec<GroupId> = self.groups.keys().copied().collect();
         (0..count).any(|step| {
             let group = order[(at + step) % count];
-            self.groups.get_mut(&group).is_some_and(|kept| kept.disk.damage(rng))
+            self.groups.get_mut(&group).is_some_and(|storage| storage.disk.corrupt(rng))
         })
     }
 }
 
 #[derive(Clone, Debug)]
-pub enum Change<P: Payload> {
+pub enum GroupWrite<P: Payload> {
     Raft(RaftWrite<P>),
     Create(Rc<Membership>, ReplicaId),
     Destroy(Tombstone),
     /// The accompanying group id is ignored.
-    Name(u64),
+    SetDiskId(u64),
 }
 
 /// An ordered batch of the groups' writes.
 #[derive(Clone, Debug)]
 pub struct Write<P: Payload> {
-    pub parts: Vec<(GroupId, Change<P>)>,
+    pub parts: Vec<(GroupId, GroupWrite<P>)>,
 }
 
-const OVERHEAD: u64 = 4;
+const PART_HEADER_BYTES: u64 = 4;
 
 impl<P: Payload> Write<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let part = |(_, change): &(GroupId, Change<P>)| {
-            OVERHEAD
+        let part = |(_, change): &(GroupId, GroupWrite<P>)| {
+            PART_HEADER_BYTES
                 + match change {
-                    Change::Raft(write) => write.bytes(),
-                    Change::Create(members, _) => 8 + 4 * members.everybody().count() as u64,
-                    Change::Destroy(_) | Change::Name(_) => 8,
+                    GroupWrite::Raft(write) => write.bytes(),
+                    GroupWrite::Create(members, _) => 8 + 4 * members.all_nodes().count() as u64,
+                    GroupWrite::Destroy(_) | GroupWrite::SetDiskId(_) => 8,
                 }
         };
         self.parts.iter().map(part).sum()
     }
 
-    pub fn settle(self, durable: &mut Durable<P>) {
+    pub fn apply(self, durable: &mut Durable<P>) {
         for (group, change) in self.parts {
             match change {
-                Change::Raft(write) => {
+                GroupWrite::Raft(write) => {
                     // A crash may keep this write and lose the one that created the replica.
                     if durable.tombstones.contains_key(&group) {
                         continue;
                     }
-                    if let Some(kept) = durable.groups.get_mut(&group) {
-                        write.settle(&mut kept.disk);
+                    if let Some(storage) = durable.groups.get_mut(&group) {
+                        write.apply(&mut storage.disk);
                     } else {
-                        let mut disk = durable.fresh();
-                        write.settle(&mut disk);
-                        durable.groups.insert(group, Kept { members: None, disk });
+                        let mut disk = durable.initial_group_state();
+                        write.apply(&mut disk);
+                        durable.groups.insert(group, GroupStorage { members: None, disk });
                     }
                 }
-                Change::Create(members, replica) => {
+                GroupWrite::Create(members, replica) => {
                     durable.tombstones.remove(&group);
                     let disk = RaftDurable { replica: Some(replica), ..RaftDurable::default() };
-                    durable.groups.insert(group, Kept { members: Some(members), disk });
+                    durable.groups.insert(group, GroupStorage { members: Some(members), disk });
                 }
-                Change::Destroy(tombstone) => {
+                GroupWrite::Destroy(tombstone) => {
                     durable.groups.remove(&group);
                     durable.tombstones.insert(group, tombstone);
                 }
-                Change::Name(name) => durable.name = Some(name),
+                GroupWrite::SetDiskId(disk_id) => durable.disk_id = Some(disk_id),
             }
         }
     }
 
     /// The part that survives a power failure mid-write: a prefix of the parts, the last possibly
     /// torn.
-    pub(super) fn torn(self, rng: &mut Rng) -> Option<Self> {
-        let kept = rng.below(self.parts.len() as u64) as usize;
+    pub(super) fn tear(self, rng: &mut Rng) -> Option<Self> {
+        let surviving = rng.below(self.parts.len() as u64) as usize;
         let mut parts = self.parts;
-        let mut rest = parts.split_off(kept.min(parts.len())).into_iter();
-        if let Some((group, Change::Raft(write))) = rest.next()
-            && let Some(write) = write.torn(rng)
+        let mut rest = parts.split_off(surviving.min(parts.len())).into_iter();
+        if let Some((group, GroupWrite::Raft(write))) = rest.next()
+            && let Some(write) = write.tear(rng)
         {
-            parts.push((group, Change::Raft(write)));
+            parts.push((group, GroupWrite::Raft(write)));
         }
         (!parts.is_empty()).then_some(Self { parts })
     }

@@ -1,13 +1,13 @@
 //! `Machine` implementation for `Host`.
 
 use super::{
-    App, Change, Config, Durable, Envelope, GroupId, Host, HostTurn, Item, Note, Reply, Request,
-    Timer, Waking, Write,
+    App, Config, Durable, Envelope, GroupId, GroupMessage, GroupWrite, Host, HostContext,
+    HostEvent, Reply, Request, Timer, WakeReason, Write,
 };
 use crate::machine::{Reply as RaftReply, Request as RaftRequest};
 use crate::{Body, Message, ReplicaId};
 use alloc::rc::Rc;
-use shardlab_base::machine::{Input, Machine, RequestId, Turn};
+use shardlab_base::machine::{Context, Input, Machine, RequestId};
 use shardlab_base::{NodeId, Rng};
 
 impl<A: App> Machine for Host<A> {
@@ -18,33 +18,33 @@ impl<A: App> Machine for Host<A> {
     type Timer = Timer;
     type Request = Request<A>;
     type Reply = Reply;
-    type Note = Note<A>;
+    type TraceEvent = HostEvent<A>;
 
-    fn boot(config: &Rc<Config>, durable: &Durable<A>, turn: &mut Turn<'_, Self>) -> Self {
-        Self::start(config, durable, turn)
+    fn boot(config: &Rc<Config>, durable: &Durable<A>, ctx: &mut Context<'_, Self>) -> Self {
+        Self::start(config, durable, ctx)
     }
 
-    fn settle(durable: &mut Durable<A>, write: Write<A>) {
-        write.settle(durable);
+    fn apply_write(durable: &mut Durable<A>, write: Write<A>) {
+        write.apply(durable);
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
-        self.alarms.begin(turn.now);
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
+        self.timers.set_now(ctx.now);
         self.applied.clear();
         match input {
-            Input::Message { from, message } => self.open(from, &message, turn),
-            Input::Timer(Timer::Alarm) => self.on_alarm(turn),
-            Input::Timer(Timer::Release) => self.outbox.due = true,
-            Input::Timer(Timer::Stored(number)) => self.on_stored(number, turn),
-            Input::Request { id, request } => self.on_request(id, request, turn),
+            Input::Message { from, message } => self.on_envelope(from, &message, ctx),
+            Input::Timer(Timer::Tick) => self.on_tick(ctx),
+            Input::Timer(Timer::Flush) => self.outbox.flush_due = true,
+            Input::Timer(Timer::Stored(write_seq)) => self.on_stored(write_seq, ctx),
+            Input::Request { id, request } => self.on_request(id, request, ctx),
             // The disk state is unknown until recovery runs.
-            Input::WriteFailed(_) => return turn.halt(),
+            Input::WriteFailed(_) => return ctx.halt(),
         }
-        self.end(turn);
+        self.finish_step(ctx);
     }
 
-    fn tear(write: Write<A>, rng: &mut Rng) -> Option<Write<A>> {
-        write.torn(rng)
+    fn tear_write(write: Write<A>, rng: &mut Rng) -> Option<Write<A>> {
+        write.tear(rng)
     }
 
     fn wiped_disk(_: &Self::Config) -> Durable<A> {
@@ -52,7 +52,7 @@ impl<A: App> Machine for Host<A> {
     }
 
     fn corrupt(durable: &mut Durable<A>, rng: &mut Rng) -> bool {
-        durable.damage(rng)
+        durable.corrupt(rng)
     }
 
     fn disk_bytes(durable: &Durable<A>) -> u64 {
@@ -73,21 +73,23 @@ impl<A: App> Machine for Host<A> {
 }
 
 impl<A: App> Host<A> {
-    fn open(&mut self, from: NodeId, envelope: &Envelope<A>, turn: &mut HostTurn<'_, A>) {
-        self.hear(from, envelope.life, turn);
+    fn on_envelope(&mut self, from: NodeId, envelope: &Envelope<A>, ctx: &mut HostContext<'_, A>) {
+        self.record_contact(from, envelope.incarnation, ctx);
         for (group, item) in envelope.items.iter() {
             match item {
-                Item::Raft(message) => self.on_message(from, *group, message, turn),
-                Item::Quiet { term, to, last } => {
-                    self.on_quiet(from, *group, (*term, *to, *last), turn);
+                GroupMessage::Raft(message) => self.on_message(from, *group, message, ctx),
+                GroupMessage::Quiesce { term, to, last } => {
+                    self.on_quiesce(from, *group, (*term, *to, *last), ctx);
                 }
-                Item::Believes(term) => self.on_believes(from, *group, *term),
-                Item::Awake(term) => self.on_awake(from, *group, *term, turn),
-                Item::Gone(replica) => self.on_gone(from, *group, *replica, turn),
+                GroupMessage::CheckQuiesced(term) => self.on_check_quiesced(from, *group, *term),
+                GroupMessage::Unquiesce(term) => self.on_unquiesce(from, *group, *term, ctx),
+                GroupMessage::ReplicaDestroyed(replica) => {
+                    self.on_replica_destroyed(from, *group, *replica, ctx)
+                }
             }
         }
-        if let Some(pulse) = envelope.pulse {
-            self.on_pulse(from, pulse);
+        if let Some(pulse) = envelope.liveness {
+            self.on_liveness_heartbeat(from, pulse);
         }
     }
 
@@ -96,77 +98,77 @@ impl<A: App> Host<A> {
         from: NodeId,
         group: GroupId,
         message: &Message<A>,
-        turn: &mut HostTurn<'_, A>,
+        ctx: &mut HostContext<'_, A>,
     ) {
         if let Some(tombstone) = self.tombstones.get(&group) {
-            let gone = Item::Gone(tombstone.replica);
+            let gone = GroupMessage::ReplicaDestroyed(tombstone.replica);
             self.outbox.send(from, group, gone, true);
             return;
         }
-        let quiet = self.member(group).filter(|member| member.quiet);
-        let is_quiet = quiet.is_some();
-        if quiet.is_some_and(|member| member.node().has_no_news(from, message)) {
+        let quiesced = self.member(group).filter(|member| member.quiesced);
+        let is_quiesced = quiesced.is_some();
+        if quiesced.is_some_and(|member| member.node().is_redundant_reply(from, message)) {
             return;
         }
         if matches!(message.body, Body::ReadIndex { .. }) {
-            self.wake(group, Waking::Asked, turn);
+            self.wake(group, WakeReason::Request, ctx);
         }
-        if is_quiet {
-            self.wake(group, Waking::Told, turn);
+        if is_quiesced {
+            self.wake(group, WakeReason::Message, ctx);
         }
-        self.run(group, turn, |node, inner| node.receive(from, message, inner));
+        self.step_group(group, ctx, |node, node_ctx| node.receive(from, message, node_ctx));
     }
 
     #[inline(never)]
-    fn on_gone(
+    fn on_replica_destroyed(
         &mut self,
         from: NodeId,
         group: GroupId,
         replica: ReplicaId,
-        turn: &mut HostTurn<'_, A>,
+        ctx: &mut HostContext<'_, A>,
     ) {
-        self.wake(group, Waking::Told, turn);
-        self.run(group, turn, |node, inner| {
-            let known = node.progress().iter().find(|(id, _)| *id == from);
-            if known.is_some_and(|(_, progress)| progress.replica == replica) {
-                node.found_out(from, inner);
+        self.wake(group, WakeReason::Message, ctx);
+        self.step_group(group, ctx, |node, node_ctx| {
+            let peer = node.progress().iter().find(|(id, _)| *id == from);
+            if peer.is_some_and(|(_, progress)| progress.replica == replica) {
+                node.on_follower_data_loss(from, node_ctx);
             }
         });
     }
 
     #[inline(never)]
-    fn on_alarm(&mut self, turn: &mut HostTurn<'_, A>) {
-        self.alarms.rang();
-        self.watch(turn);
-        while let Some((group, timer)) = self.alarms.next() {
-            if timer == crate::Timer::Heartbeat && self.falls_quiet(group, turn) {
+    fn on_tick(&mut self, ctx: &mut HostContext<'_, A>) {
+        self.timers.on_fired();
+        self.check_liveness(ctx);
+        while let Some((group, timer)) = self.timers.pop_expired() {
+            if timer == crate::Timer::Heartbeat && self.try_quiesce(group, ctx) {
                 continue;
             }
-            self.run(group, turn, |node, inner| node.ring(timer, inner));
+            self.step_group(group, ctx, |node, node_ctx| node.on_timer(timer, node_ctx));
         }
     }
 
-    fn on_stored(&mut self, number: u32, turn: &mut HostTurn<'_, A>) {
-        while let Some((group, birth, number)) = self.outbox.landed(number) {
-            if self.members.get(&group).is_some_and(|member| member.birth == birth) {
-                let timer = crate::Timer::Stored(number);
-                self.run(group, turn, |node, inner| node.ring(timer, inner));
+    fn on_stored(&mut self, write_seq: u32, ctx: &mut HostContext<'_, A>) {
+        while let Some((group, generation, write_seq)) = self.outbox.pop_completed(write_seq) {
+            if self.members.get(&group).is_some_and(|member| member.generation == generation) {
+                let timer = crate::Timer::Stored(write_seq);
+                self.step_group(group, ctx, |node, node_ctx| node.on_timer(timer, node_ctx));
             }
         }
     }
 
     #[inline(never)]
-    fn on_request(&mut self, id: RequestId, request: Request<A>, turn: &mut HostTurn<'_, A>) {
+    fn on_request(&mut self, id: RequestId, request: Request<A>, ctx: &mut HostContext<'_, A>) {
         let reply = match request {
-            Request::Group(group, request) => self.on_group_request(id, group, request, turn),
-            Request::Create(group, voters) => Some(self.create(group, voters, self.emptied, turn)),
-            Request::Found(group, voters) => Some(self.create(group, voters, false, turn)),
-            Request::Name(name) => {
-                self.outbox.write(GroupId::default(), Change::Name(name));
-                Some(Reply::Noted)
+            Request::Group(group, request) => self.on_group_request(id, group, request, ctx),
+            Request::Create(group, voters) => Some(self.create(group, voters, self.wiped, ctx)),
+            Request::Bootstrap(group, voters) => Some(self.create(group, voters, false, ctx)),
+            Request::SetDiskId(name) => {
+                self.outbox.write(GroupId::default(), GroupWrite::SetDiskId(name));
+                Some(Reply::Accepted)
             }
             Request::Destroy(group) => {
-                Some(if self.destroy(group, turn) { Reply::Noted } else { Reply::NoGroup })
+                Some(if self.destroy(group, ctx) { Reply::Accepted } else { Reply::NoGroup })
             }
         };
         if let Some(reply) = reply {
@@ -180,13 +182,15 @@ impl<A: App> Host<A> {
         id: RequestId,
         group: GroupId,
         request: RaftRequest<A>,
-        turn: &mut HostTurn<'_, A>,
+        ctx: &mut HostContext<'_, A>,
     ) -> Option<Reply> {
-        self.wake(group, Waking::Asked, turn);
-        let reads = matches!(request, RaftRequest::Read { .. });
-        match self.run(group, turn, |node, inner| node.asked(id, request, inner)) {
+        self.wake(group, WakeReason::Request, ctx);
+        let is_read = matches!(request, RaftRequest::Read { .. });
+        match self
+            .step_group(group, ctx, |node, node_ctx| node.handle_request(id, request, node_ctx))
+        {
             None => Some(Reply::NoGroup),
-            Some(RaftReply::Noted) if reads => None,
+            Some(RaftReply::Accepted) if is_read => None,
             Some(reply) => Some(Reply::Group(reply)),
         }
     }

@@ -21,19 +21,21 @@
 //! Invariant: a group behaves like a standalone node, except that heartbeats may be up to one
 //! interval early and quorum checks up to one interval late.
 
-mod alarm;
 mod disk;
-mod label;
 mod machine;
 mod message;
 mod outbox;
-mod quiet;
+mod quiescence;
+mod summary;
 #[cfg(test)]
 mod tests;
+mod timer_queue;
 
-pub use disk::{Change, Durable, Tombstone, Write};
-pub use label::Label;
-pub use message::{Envelope, Item, Note, Pulse, Reply, Request, Timer, Waking};
+pub use disk::{Durable, GroupWrite, Tombstone, Write};
+pub use message::{
+    Envelope, GroupMessage, HostEvent, LivenessHeartbeat, Reply, Request, Timer, WakeReason,
+};
+pub use summary::EnvelopeSummary;
 
 pub use super::app::App;
 use super::app::Replica;
@@ -41,19 +43,19 @@ use super::config::Config as RaftConfig;
 use super::entry_id::EntryId;
 use super::machine::Reply as RaftReply;
 use super::membership::ReplicaId;
-use super::node::{Node, NodeTurn};
+use super::node::{Node, NodeContext};
 use super::{Durable as RaftDurable, Membership};
-use alarm::Alarms;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use outbox::Outbox;
-use quiet::Peers;
+use quiescence::Peers;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::mix;
-use shardlab_base::machine::{Effect, RequestId, Turn};
-use shardlab_base::{NodeId, Rng, Span, Time};
+use shardlab_base::machine::{Context, Effect, RequestId};
+use shardlab_base::{Duration, NodeId, Rng, Time};
+use timer_queue::TimerQueue;
 
 /// Cluster-wide id of a Raft group.
 #[derive(
@@ -68,13 +70,13 @@ pub struct Config {
     /// Shared by all groups; its `members` is ignored.
     pub raft: RaftConfig,
     /// Seeds the groups' RNGs; specific to the run and the host.
-    pub chance: u64,
+    pub seed: u64,
     /// How long to batch writes and messages; zero flushes after every step.
-    pub linger: Span,
+    pub linger: Duration,
     /// Idle heartbeats before a group quiesces; zero disables quiescence.
-    pub quiet_after: u32,
+    pub quiesce_after: u32,
     /// Log size that triggers compaction.
-    pub log_bytes: u64,
+    pub max_log_bytes: u64,
 }
 
 impl Default for Config {
@@ -82,10 +84,10 @@ impl Default for Config {
         Self {
             groups: Vec::new(),
             raft: RaftConfig::default(),
-            chance: 0,
-            linger: Span::ZERO,
-            quiet_after: 8,
-            log_bytes: 1 << 20,
+            seed: 0,
+            linger: Duration::ZERO,
+            quiesce_after: 8,
+            max_log_bytes: 1 << 20,
         }
     }
 }
@@ -94,18 +96,18 @@ impl Default for Config {
 // Laid out like `Node`: what a heartbeat needs comes first.
 #[derive(Clone, Debug)]
 #[repr(C)]
-pub struct Member<A: App> {
-    quiet: bool,
+pub struct GroupReplica<A: App> {
+    quiesced: bool,
     /// Distinguishes this replica from earlier ones of the same group on this host.
-    birth: u32,
+    generation: u32,
     /// Consecutive idle heartbeats. `last` is the end of the log at the latest one.
-    idle: u32,
+    idle_ticks: u32,
     last: EntryId,
     replica: Replica<A>,
     rng: Rng,
 }
 
-impl<A: App> Member<A> {
+impl<A: App> GroupReplica<A> {
     #[must_use]
     pub fn node(&self) -> &Node<A> {
         self.replica.node()
@@ -117,8 +119,8 @@ impl<A: App> Member<A> {
     }
 
     #[must_use]
-    pub fn is_quiet(&self) -> bool {
-        self.quiet
+    pub fn is_quiesced(&self) -> bool {
+        self.quiesced
     }
 }
 
@@ -127,99 +129,99 @@ impl<A: App> Member<A> {
 pub struct Host<A: App> {
     config: Rc<Config>,
     /// Changes on every restart.
-    life: u64,
-    members: BTreeMap<GroupId, Box<Member<A>>>,
+    incarnation: u64,
+    members: BTreeMap<GroupId, Box<GroupReplica<A>>>,
     tombstones: BTreeMap<GroupId, Tombstone>,
     /// The disk was erased, so an absent group may have existed before.
-    emptied: bool,
-    births: u32,
-    alarms: Alarms,
+    wiped: bool,
+    last_generation: u32,
+    timers: TimerQueue,
     peers: Peers,
     outbox: Outbox<A>,
     /// Outputs of the commands applied in this step, in order.
     applied: VecDeque<(GroupId, EntryId, A::Output)>,
     /// Groups with the same initial members share one config, for cache locality.
-    setups: Vec<Rc<RaftConfig>>,
+    config_cache: Vec<Rc<RaftConfig>>,
 }
 
-const SETUPS_MAX: usize = 64;
+const MAX_CACHED_CONFIGS: usize = 64;
 
-type HostTurn<'a, A> = Turn<'a, Host<A>>;
+type HostContext<'a, A> = Context<'a, Host<A>>;
 
 impl<A: App> Host<A> {
-    fn start(config: &Rc<Config>, durable: &Durable<A>, turn: &mut HostTurn<'_, A>) -> Self {
-        let life = Rng::derive(config.chance, turn.now.0).bits();
+    fn start(config: &Rc<Config>, durable: &Durable<A>, ctx: &mut HostContext<'_, A>) -> Self {
+        let incarnation = Rng::derive(config.seed, ctx.now.0).next_u64();
         let mut host = Self {
             config: config.clone(),
-            life,
+            incarnation,
             members: BTreeMap::new(),
             tombstones: durable.tombstones.clone(),
-            emptied: durable.emptied,
-            births: 0,
-            alarms: Alarms::new(config.raft.heartbeat),
+            wiped: durable.wiped,
+            last_generation: 0,
+            timers: TimerQueue::new(config.raft.heartbeat_interval),
             peers: Peers::default(),
             outbox: Outbox::default(),
             applied: VecDeque::new(),
-            setups: Vec::new(),
+            config_cache: Vec::new(),
         };
-        host.alarms.begin(turn.now);
+        host.timers.set_now(ctx.now);
         for (group, members) in &config.groups {
             if !durable.groups.contains_key(group) && !durable.tombstones.contains_key(group) {
-                host.begin(*group, members.clone(), &durable.fresh(), turn);
+                host.start_group(*group, members.clone(), &durable.initial_group_state(), ctx);
             }
         }
-        for (group, kept) in durable.groups.iter() {
-            let founders = config.groups.iter().find(|(founded, _)| founded == group);
-            let members = kept.members.as_ref().or(founders.map(|(_, members)| members));
+        for (group, storage) in durable.groups.iter() {
+            let initial = config.groups.iter().find(|(founded, _)| founded == group);
+            let members = storage.members.as_ref().or(initial.map(|(_, members)| members));
             // A group without members is the remnant of a creation interrupted by a crash.
             if let Some(members) = members {
-                host.begin(*group, members.clone(), &kept.disk, turn);
+                host.start_group(*group, members.clone(), &storage.disk, ctx);
             }
         }
-        host.end(turn);
+        host.finish_step(ctx);
         host
     }
 
-    fn begin(
+    fn start_group(
         &mut self,
         group: GroupId,
         members: Rc<Membership>,
         disk: &RaftDurable<A>,
-        turn: &mut HostTurn<'_, A>,
+        ctx: &mut HostContext<'_, A>,
     ) {
-        let config = self.setup(members);
-        let mut rng = Rng::derive(mix(self.config.chance ^ u64::from(group.0)), turn.now.0);
-        self.births += 1;
+        let config = self.group_config(members);
+        let mut rng = Rng::derive(mix(self.config.seed ^ u64::from(group.0)), ctx.now.0);
+        self.last_generation += 1;
         let node = {
-            let (id, now, place) = (turn.id, turn.now, (group, self.births));
-            let mut take = collector(place, &mut self.outbox, &mut self.alarms, turn);
-            Node::start(&config, disk, &mut Turn::passing(id, now, &mut rng, &mut take))
+            let (id, now, owner) = (ctx.id, ctx.now, (group, self.last_generation));
+            let mut sink = effect_sink(owner, &mut self.outbox, &mut self.timers, ctx);
+            Node::start(&config, disk, &mut Context::with_callback(id, now, &mut rng, &mut sink))
         };
-        let member = Member {
-            replica: Replica::new(node, A::fresh(), A::Rules::default()),
+        let member = GroupReplica {
+            replica: Replica::new(node, A::initial_state(), A::Options::default()),
             rng,
-            birth: self.births,
-            quiet: false,
-            idle: 0,
+            generation: self.last_generation,
+            quiesced: false,
+            idle_ticks: 0,
             last: EntryId::default(),
         };
         self.members.insert(group, Box::new(member));
-        self.run(group, turn, |_, _| {});
+        self.step_group(group, ctx, |_, _| {});
     }
 
-    fn setup(&mut self, members: Rc<Membership>) -> Rc<RaftConfig> {
-        if let Some(known) = self.setups.iter().find(|it| it.members == members) {
-            return known.clone();
+    fn group_config(&mut self, members: Rc<Membership>) -> Rc<RaftConfig> {
+        if let Some(cached) = self.config_cache.iter().find(|it| it.members == members) {
+            return cached.clone();
         }
-        let setup = Rc::new(RaftConfig { members, ..self.config.raft.clone() });
-        if self.setups.len() < SETUPS_MAX {
-            self.setups.push(setup.clone());
+        let config = Rc::new(RaftConfig { members, ..self.config.raft.clone() });
+        if self.config_cache.len() < MAX_CACHED_CONFIGS {
+            self.config_cache.push(config.clone());
         }
-        setup
+        config
     }
 
     #[must_use]
-    pub fn member(&self, group: GroupId) -> Option<&Member<A>> {
+    pub fn member(&self, group: GroupId) -> Option<&GroupReplica<A>> {
         self.members.get(&group).map(|member| &**member)
     }
 
@@ -228,7 +230,7 @@ impl<A: App> Host<A> {
         self.tombstones.contains_key(&group)
     }
 
-    pub fn members(&self) -> impl Iterator<Item = (GroupId, &Member<A>)> {
+    pub fn members(&self) -> impl Iterator<Item = (GroupId, &GroupReplica<A>)> {
         self.members.iter().map(|(group, member)| (*group, &**member))
     }
 
@@ -239,30 +241,31 @@ impl<A: App> Host<A> {
 
     /// Runs `action` on a group's node, applies committed entries and collects the effects. Returns
     /// `None` for an unknown group.
-    fn run<T>(
+    fn step_group<T>(
         &mut self,
         group: GroupId,
-        turn: &mut HostTurn<'_, A>,
-        act: impl FnOnce(&mut Node<A>, &mut NodeTurn<'_, A>) -> T,
+        ctx: &mut HostContext<'_, A>,
+        action: impl FnOnce(&mut Node<A>, &mut NodeContext<'_, A>) -> T,
     ) -> Option<T> {
-        let Member { replica, rng, birth, .. } = &mut **self.members.get_mut(&group)?;
+        let GroupReplica { replica, rng, generation, .. } = &mut **self.members.get_mut(&group)?;
         let result = {
-            let (id, now) = (turn.id, turn.now);
-            let mut take = collector((group, *birth), &mut self.outbox, &mut self.alarms, turn);
-            let inner = &mut Turn::passing(id, now, rng, &mut take);
+            let (id, now) = (ctx.id, ctx.now);
+            let mut sink =
+                effect_sink((group, *generation), &mut self.outbox, &mut self.timers, ctx);
+            let node_ctx = &mut Context::with_callback(id, now, rng, &mut sink);
             // Batch the action's writes with any compaction that follows.
-            replica.node_mut().hold();
-            let result = act(replica.node_mut(), inner);
-            if replica.node().has_committed() {
+            replica.node_mut().begin_batch();
+            let result = action(replica.node_mut(), node_ctx);
+            if replica.node().has_unapplied() {
                 apply(group, replica, &mut self.applied);
             }
-            replica.compact_beyond(self.config.log_bytes, inner);
-            replica.node_mut().release(inner);
+            replica.maybe_compact(self.config.max_log_bytes, node_ctx);
+            replica.node_mut().end_batch(node_ctx);
             result
         };
-        while let Some((asked, index)) = replica.node_mut().next_read() {
+        while let Some((read_id, index)) = replica.node_mut().next_read() {
             let reply = Reply::Group(index.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
-            self.outbox.reply(RequestId(asked as u32), reply);
+            self.outbox.reply(RequestId(read_id as u32), reply);
         }
         Some(result)
     }
@@ -272,57 +275,58 @@ impl<A: App> Host<A> {
         &mut self,
         group: GroupId,
         voters: Vec<NodeId>,
-        returns: bool,
-        turn: &mut HostTurn<'_, A>,
+        may_have_existed: bool,
+        ctx: &mut HostContext<'_, A>,
     ) -> Reply {
         if self.members.contains_key(&group) {
             return Reply::Exists;
         }
-        let members = Rc::new(Membership::of(voters));
-        let mut rng = Rng::derive(mix(self.life ^ u64::from(group.0)), turn.now.0);
+        let members = Rc::new(Membership::from_voters(voters));
+        let mut rng = Rng::derive(mix(self.incarnation ^ u64::from(group.0)), ctx.now.0);
         // A previous replica may have voted or acknowledged entries, so its id cannot be reused.
         let replica = match self.tombstones.remove(&group) {
-            Some(tombstone) => super::readmit::another(tombstone.replica, &mut rng),
-            None if returns => super::readmit::another(ReplicaId::FIRST, &mut rng),
+            Some(tombstone) => super::readmit::new_replica_id(tombstone.replica, &mut rng),
+            None if may_have_existed => super::readmit::new_replica_id(ReplicaId::FIRST, &mut rng),
             None => ReplicaId::FIRST,
         };
         let disk = RaftDurable { replica: Some(replica), ..RaftDurable::default() };
-        self.outbox.write(group, Change::Create(members.clone(), replica));
-        self.begin(group, members, &disk, turn);
-        Reply::Noted
+        self.outbox.write(group, GroupWrite::Create(members.clone(), replica));
+        self.start_group(group, members, &disk, ctx);
+        Reply::Accepted
     }
 
     /// Returns false for an unknown group.
     #[cold]
-    fn destroy(&mut self, group: GroupId, turn: &mut HostTurn<'_, A>) -> bool {
-        self.forget_quiet(group);
+    fn destroy(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) -> bool {
+        self.untrack_quiesced(group);
         let Some(member) = self.members.remove(&group) else { return false };
         let tombstone = Tombstone { replica: member.node().replica() };
-        self.alarms.forget(group);
-        self.outbox.forget(group);
+        self.timers.cancel_group(group);
+        self.outbox.discard_deferred(group);
         self.tombstones.insert(group, tombstone);
-        self.outbox.write(group, Change::Destroy(tombstone));
-        turn.note(Note::Destroyed(group, tombstone.replica));
+        self.outbox.write(group, GroupWrite::Destroy(tombstone));
+        ctx.trace(HostEvent::Destroyed(group, tombstone.replica));
         true
     }
 
     /// Arms the host timer and flushes the outbox, unless it lingers.
-    fn end(&mut self, turn: &mut HostTurn<'_, A>) {
-        self.add_pulses();
-        let earliest = self.earliest();
+    fn finish_step(&mut self, ctx: &mut HostContext<'_, A>) {
+        self.send_liveness_heartbeats();
+        let next_deadline = self.next_deadline();
         // Arm first: effects emitted after a write wait for it to be durable.
-        self.alarms.set(earliest, turn);
-        if !self.outbox.holds_back(self.config.linger, turn) {
-            self.outbox.release(self.life, turn);
+        self.timers.arm_host_timer(next_deadline, ctx);
+        if !self.outbox.defer_flush(self.config.linger, ctx) {
+            self.outbox.flush(self.incarnation, ctx);
         }
     }
 
-    fn earliest(&mut self) -> Option<Time> {
+    fn next_deadline(&mut self) -> Option<Time> {
         let members = &self.members;
         // Leader contact postpones an election without re-arming its timer.
-        let stands = |group| members.get(&group).and_then(|member| member.node().stands_at());
-        let alarm = self.alarms.first(stands);
-        Time::earlier(alarm, self.peers.due(self.config.raft.election.0))
+        let election_deadline =
+            |group| members.get(&group).and_then(|member| member.node().election_deadline());
+        let deadline = self.timers.next_deadline(election_deadline);
+        Time::earlier(deadline, self.peers.next_deadline(self.config.raft.election_timeout.0))
     }
 }
 
@@ -334,43 +338,43 @@ fn apply<A: App>(
     applied: &mut VecDeque<(GroupId, EntryId, A::Output)>,
 ) {
     replica.restore();
-    while let Some((mark, output)) = replica.apply() {
+    while let Some((entry_id, output)) = replica.apply() {
         if let Some(output) = output {
-            applied.push_back((group, mark, output));
+            applied.push_back((group, entry_id, output));
         }
     }
 }
 
 /// Routes a node's effects to the outbox and the timer queue. Messages that follow a write wait for
 /// the batched write.
-fn collector<A: App>(
-    (group, birth): (GroupId, u32),
+fn effect_sink<A: App>(
+    (group, generation): (GroupId, u32),
     outbox: &mut Outbox<A>,
-    alarms: &mut Alarms,
-    turn: &mut HostTurn<'_, A>,
+    timers: &mut TimerQueue,
+    ctx: &mut HostContext<'_, A>,
 ) -> impl FnMut(Effect<Node<A>>) {
-    let mut behind = false;
+    let mut after_write = false;
     move |effect| match effect {
         Effect::Send { to, message } => {
-            outbox.send(to, group, Item::Raft(message), behind);
+            outbox.send(to, group, GroupMessage::Raft(message), after_write);
         }
-        Effect::Save(write) => {
-            outbox.write(group, Change::Raft(write));
-            behind = true;
+        Effect::Persist(write) => {
+            outbox.write(group, GroupWrite::Raft(write));
+            after_write = true;
         }
         Effect::Fence => {
             outbox.fence = true;
-            behind = true;
+            after_write = true;
         }
-        Effect::Arm { timer: super::Timer::Stored(number), .. } => {
-            outbox.stored(group, birth, number);
+        Effect::SetTimer { timer: super::Timer::Stored(number), .. } => {
+            outbox.track_write(group, generation, number);
         }
-        Effect::Arm { timer, after } => alarms.arm(group, timer, after),
-        Effect::Disarm(timer) => alarms.disarm(group, timer),
-        Effect::Note(note) if behind => outbox.note(Note::Raft(group, note)),
-        Effect::Note(note) => turn.note(Note::Raft(group, note)),
+        Effect::SetTimer { timer, after } => timers.arm(group, timer, after),
+        Effect::CancelTimer(timer) => timers.disarm(group, timer),
+        Effect::Trace(event) if after_write => outbox.event(HostEvent::Raft(group, event)),
+        Effect::Trace(event) => ctx.trace(HostEvent::Raft(group, event)),
         // Nodes emit neither: the owner polls for results, and the disk is read only at startup.
-        Effect::Reply { .. } | Effect::Fetch { .. } => {}
-        Effect::Halt => outbox.halts = true,
+        Effect::Reply { .. } | Effect::ReadDisk { .. } => {}
+        Effect::Halt => outbox.halted = true,
     }
 }

@@ -1,118 +1,129 @@
 //! Batches the effects of a host's groups.
 
-use super::{App, Change, Envelope, GroupId, HostTurn, Item, Note, Pulse, Reply, Timer, Write};
+use super::{
+    App, Envelope, GroupId, GroupMessage, GroupWrite, HostContext, HostEvent, LivenessHeartbeat,
+    Reply, Timer, Write,
+};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::RequestId;
-use shardlab_base::{NodeId, Span};
+use shardlab_base::{Duration, NodeId};
 use smallvec::SmallVec;
 
 #[derive(Clone, Debug)]
-struct Letter<A: App> {
+struct PeerBatch<A: App> {
     to: NodeId,
-    pulse: Option<Pulse>,
-    items: Vec<(GroupId, Item<A>)>,
+    liveness: Option<LivenessHeartbeat>,
+    items: Vec<(GroupId, GroupMessage<A>)>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Letters<A: App> {
+struct PeerBatches<A: App> {
     /// The first `active` are in use, sorted by peer. The rest are kept for their allocations.
-    all: Vec<Letter<A>>,
-    begun: usize,
+    batches: Vec<PeerBatch<A>>,
+    active: usize,
 }
 
-impl<A: App> Letters<A> {
+impl<A: App> PeerBatches<A> {
     #[inline]
-    fn to(&mut self, to: NodeId) -> &mut Letter<A> {
-        let begun = &self.all[..self.begun];
-        let at = begun.iter().take_while(|letter| letter.to < to).count();
-        if begun.get(at).is_none_or(|letter| letter.to != to) {
-            if self.begun == self.all.len() {
-                self.all.push(Letter { to, pulse: None, items: Vec::new() });
+    fn to(&mut self, to: NodeId) -> &mut PeerBatch<A> {
+        let active = &self.batches[..self.active];
+        let at = active.iter().take_while(|batch| batch.to < to).count();
+        if active.get(at).is_none_or(|batch| batch.to != to) {
+            if self.active == self.batches.len() {
+                self.batches.push(PeerBatch { to, liveness: None, items: Vec::new() });
             }
-            (at..self.begun).rev().for_each(|at| self.all.swap(at, at + 1));
-            self.all[at].to = to;
-            self.begun += 1;
+            (at..self.active).rev().for_each(|at| self.batches.swap(at, at + 1));
+            self.batches[at].to = to;
+            self.active += 1;
         }
-        &mut self.all[at]
+        &mut self.batches[at]
     }
 
-    fn post(&mut self, life: u64, turn: &mut HostTurn<'_, A>) {
-        for Letter { to, pulse, items } in &mut self.all[..core::mem::take(&mut self.begun)] {
+    fn send_all(&mut self, incarnation: u64, ctx: &mut HostContext<'_, A>) {
+        for PeerBatch { to, liveness, items } in
+            &mut self.batches[..core::mem::take(&mut self.active)]
+        {
             let items = match items.len() {
-                0 if pulse.is_none() => continue,
+                0 if liveness.is_none() => continue,
                 0 | 1 => items.pop().map_or_else(SmallVec::new, |one| SmallVec::from([one])),
                 // `split_off` preserves the batch's capacity.
                 _ => SmallVec::from_vec(items.split_off(0)),
             };
-            turn.send(*to, Rc::new(Envelope { life, pulse: pulse.take(), items }));
+            ctx.send(*to, Rc::new(Envelope { incarnation, liveness: liveness.take(), items }));
         }
     }
 }
 
 /// Group, replica generation and the node's write sequence number.
-type Landed = (GroupId, u32, u32);
+type NodeWriteId = (GroupId, u32, u32);
 
 #[derive(Clone, Debug)]
 pub(super) struct Outbox<A: App> {
-    now: Letters<A>,
-    writes: Vec<(GroupId, Change<A>)>,
+    immediate: PeerBatches<A>,
+    writes: Vec<(GroupId, GroupWrite<A>)>,
     /// Sent once `writes` are durable.
-    later: Letters<A>,
+    deferred: PeerBatches<A>,
     /// Deferred messages depend on a write that is already in flight.
     pub fence: bool,
-    notes: VecDeque<Note<A>>,
+    events: VecDeque<HostEvent<A>>,
     replies: VecDeque<(RequestId, Reply)>,
     /// Oldest first, each with the sequence number of its batch.
-    under_way: VecDeque<(u32, Landed)>,
-    count: u32,
-    lingers: bool,
-    pub due: bool,
+    inflight_writes: VecDeque<(u32, NodeWriteId)>,
+    write_seq: u32,
+    flush_armed: bool,
+    pub flush_due: bool,
     /// A node halted, which stops the whole process.
-    pub halts: bool,
+    pub halted: bool,
 }
 
 impl<A: App> Default for Outbox<A> {
     fn default() -> Self {
         Self {
-            now: Letters::default(),
+            immediate: PeerBatches::default(),
             writes: Vec::new(),
-            later: Letters::default(),
+            deferred: PeerBatches::default(),
             fence: false,
-            notes: VecDeque::new(),
+            events: VecDeque::new(),
             replies: VecDeque::new(),
-            under_way: VecDeque::new(),
-            count: 0,
-            lingers: false,
-            due: false,
-            halts: false,
+            inflight_writes: VecDeque::new(),
+            write_seq: 0,
+            flush_armed: false,
+            flush_due: false,
+            halted: false,
         }
     }
 }
 
 impl<A: App> Outbox<A> {
     #[inline]
-    pub(super) fn send(&mut self, to: NodeId, group: GroupId, item: Item<A>, behind: bool) {
-        let letters = if behind { &mut self.later } else { &mut self.now };
-        letters.to(to).items.push((group, item));
+    pub(super) fn send(
+        &mut self,
+        to: NodeId,
+        group: GroupId,
+        item: GroupMessage<A>,
+        after_write: bool,
+    ) {
+        let batches = if after_write { &mut self.deferred } else { &mut self.immediate };
+        batches.to(to).items.push((group, item));
     }
 
-    pub(super) fn pulse(&mut self, to: NodeId, pulse: Pulse) {
-        self.now.to(to).pulse = Some(pulse);
+    pub(super) fn liveness(&mut self, to: NodeId, liveness: LivenessHeartbeat) {
+        self.immediate.to(to).liveness = Some(liveness);
     }
 
-    pub(super) fn write(&mut self, group: GroupId, change: Change<A>) {
+    pub(super) fn write(&mut self, group: GroupId, change: GroupWrite<A>) {
         self.writes.push((group, change));
     }
 
     /// Records that a node's write completes with the current batch.
-    pub(super) fn stored(&mut self, group: GroupId, birth: u32, number: u32) {
-        self.under_way.push_back((self.count.wrapping_add(1), (group, birth, number)));
+    pub(super) fn track_write(&mut self, group: GroupId, generation: u32, seq: u32) {
+        self.inflight_writes.push_back((self.write_seq.wrapping_add(1), (group, generation, seq)));
     }
 
-    pub(super) fn note(&mut self, note: Note<A>) {
-        self.notes.push_back(note);
+    pub(super) fn event(&mut self, event: HostEvent<A>) {
+        self.events.push_back(event);
     }
 
     pub(super) fn reply(&mut self, id: RequestId, reply: Reply) {
@@ -121,62 +132,63 @@ impl<A: App> Outbox<A> {
 
     /// Drops a destroyed replica's pending votes and acknowledgements, which it can no longer
     /// honor.
-    pub(super) fn forget(&mut self, group: GroupId) {
-        for letter in &mut self.later.all {
-            letter.items.retain(|(of, _)| *of != group);
+    pub(super) fn discard_deferred(&mut self, group: GroupId) {
+        for batch in &mut self.deferred.batches {
+            batch.items.retain(|(of, _)| *of != group);
         }
     }
 
     fn is_empty(&self) -> bool {
-        self.now.begun == 0
-            && self.later.begun == 0
+        self.immediate.active == 0
+            && self.deferred.active == 0
             && self.writes.is_empty()
-            && self.notes.is_empty()
+            && self.events.is_empty()
             && self.replies.is_empty()
     }
 
     /// Returns whether to keep batching, arming the flush timer if needed.
-    pub(super) fn holds_back(&mut self, linger: Span, turn: &mut HostTurn<'_, A>) -> bool {
-        if linger == Span::ZERO || self.due || self.halts || self.is_empty() {
-            self.lingers &= !self.due;
-            self.due = false;
+    pub(super) fn defer_flush(&mut self, linger: Duration, ctx: &mut HostContext<'_, A>) -> bool {
+        if linger == Duration::ZERO || self.flush_due || self.halted || self.is_empty() {
+            self.flush_armed &= !self.flush_due;
+            self.flush_due = false;
             return false;
         }
-        if !core::mem::replace(&mut self.lingers, true) {
-            turn.arm(Timer::Release, linger);
+        if !core::mem::replace(&mut self.flush_armed, true) {
+            ctx.set_timer(Timer::Flush, linger);
         }
         true
     }
 
-    pub(super) fn release(&mut self, life: u64, turn: &mut HostTurn<'_, A>) {
-        if self.now.begun > 0 {
-            self.now.post(life, turn);
+    pub(super) fn flush(&mut self, incarnation: u64, ctx: &mut HostContext<'_, A>) {
+        if self.immediate.active > 0 {
+            self.immediate.send_all(incarnation, ctx);
         }
         if !self.writes.is_empty() {
-            self.count = self.count.wrapping_add(1);
-            turn.save(Write { parts: core::mem::take(&mut self.writes) });
-            turn.arm(Timer::Stored(self.count), Span::ZERO);
+            self.write_seq = self.write_seq.wrapping_add(1);
+            ctx.persist(Write { parts: core::mem::take(&mut self.writes) });
+            ctx.set_timer(Timer::Stored(self.write_seq), Duration::ZERO);
         } else if self.fence {
-            turn.fence();
+            ctx.fence();
         }
         self.fence = false;
-        while let Some(note) = self.notes.pop_front() {
-            turn.note(note);
+        while let Some(event) = self.events.pop_front() {
+            ctx.trace(event);
         }
         while let Some((id, reply)) = self.replies.pop_front() {
-            turn.reply(id, reply);
+            ctx.reply(id, reply);
         }
-        if self.later.begun > 0 {
-            self.later.post(life, turn);
+        if self.deferred.active > 0 {
+            self.deferred.send_all(incarnation, ctx);
         }
-        if self.halts {
-            turn.halt();
+        if self.halted {
+            ctx.halt();
         }
     }
 
     /// Pops the next node write contained in a batch up to `seq`.
-    pub(super) fn landed(&mut self, number: u32) -> Option<Landed> {
-        let landed = self.under_way.pop_front_if(|(at, _)| at.wrapping_sub(number) as i32 <= 0);
-        landed.map(|(_, landed)| landed)
+    pub(super) fn pop_completed(&mut self, seq: u32) -> Option<NodeWriteId> {
+        let completed =
+            self.inflight_writes.pop_front_if(|(at, _)| at.wrapping_sub(seq) as i32 <= 0);
+        completed.map(|(_, completed)| completed)
     }
 }

@@ -6,75 +6,77 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Known {
-    pub(super) mark: EntryId,
-    pub(super) parent: Term,
+pub(super) struct ObservedEntry {
+    pub(super) entry_id: EntryId,
+    pub(super) prev_term: Term,
     pub(super) digest: u64,
     /// The trace event that first appended the entry.
     pub(super) seq: u32,
 }
 
-fn key(mark: EntryId) -> (Index, Term) {
-    (mark.index, mark.term)
+fn key(entry_id: EntryId) -> (Index, Term) {
+    (entry_id.index, entry_id.term)
 }
 
 /// Entries sorted by index, in copy-on-write pages.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Entries {
-    pages: VecDeque<Rc<Vec<Known>>>,
-    first: u64,
+pub(super) struct EntryHistory {
+    pages: VecDeque<Rc<Vec<ObservedEntry>>>,
+    first_page: u64,
 }
 
 /// Log indexes per page.
-const PAGE: u64 = 256;
+const PAGE_SIZE: u64 = 256;
 
 /// Only the last 65,536 indexes are checked.
-const PAGES_MAX: usize = 256;
-pub(super) const PLACES_MAX: u64 = PAGES_MAX as u64 * PAGE;
+const MAX_PAGES: usize = 256;
+pub(super) const MAX_INDEXES: u64 = MAX_PAGES as u64 * PAGE_SIZE;
 
 /// Several leaders may write different entries at one index.
-const PAGE_ENTRIES_MAX: usize = 4 * PAGE as usize;
+const MAX_PAGE_ENTRIES: usize = 4 * PAGE_SIZE as usize;
 
-impl Entries {
+impl EntryHistory {
     /// The first retained index.
     pub(super) fn floor(&self) -> Index {
-        Index(self.first * PAGE)
+        Index(self.first_page * PAGE_SIZE)
     }
 
-    pub(super) fn get(&self, mark: EntryId) -> Option<&Known> {
-        let page = (mark.index.0 / PAGE).checked_sub(self.first)?;
+    pub(super) fn get(&self, entry_id: EntryId) -> Option<&ObservedEntry> {
+        let page = (entry_id.index.0 / PAGE_SIZE).checked_sub(self.first_page)?;
         let page = self.pages.get(page as usize)?;
-        page.binary_search_by_key(&key(mark), |known| key(known.mark)).ok().map(|at| &page[at])
+        page.binary_search_by_key(&key(entry_id), |observed| key(observed.entry_id))
+            .ok()
+            .map(|at| &page[at])
     }
 
     /// Returns true if older entries were evicted.
-    pub(super) fn put(&mut self, known: Known) -> bool {
-        let number = known.mark.index.0 / PAGE;
+    pub(super) fn insert(&mut self, observed: ObservedEntry) -> bool {
+        let page_number = observed.entry_id.index.0 / PAGE_SIZE;
         if self.pages.is_empty() {
-            self.first = number;
+            self.first_page = page_number;
         }
-        let Some(page) = number.checked_sub(self.first) else { return false };
-        if page >= 2 * PAGES_MAX as u64 {
+        let Some(page) = page_number.checked_sub(self.first_page) else { return false };
+        if page >= 2 * MAX_PAGES as u64 {
             // Far beyond the window: restart there instead of filling the gap.
             self.pages.clear();
-            self.first = number;
-            self.pages.push_back(Rc::new(alloc::vec![known]));
+            self.first_page = page_number;
+            self.pages.push_back(Rc::new(alloc::vec![observed]));
             return true;
         }
         while self.pages.len() as u64 <= page {
             self.pages.push_back(Rc::default());
         }
         let page = Rc::make_mut(&mut self.pages[page as usize]);
-        if page.len() < PAGE_ENTRIES_MAX {
-            let at = page.partition_point(|other| key(other.mark) < key(known.mark));
-            page.insert(at, known);
+        if page.len() < MAX_PAGE_ENTRIES {
+            let at = page.partition_point(|other| key(other.entry_id) < key(observed.entry_id));
+            page.insert(at, observed);
         }
-        let before = self.first;
-        while self.pages.len() > PAGES_MAX {
+        let before = self.first_page;
+        while self.pages.len() > MAX_PAGES {
             self.pages.pop_front();
-            self.first += 1;
+            self.first_page += 1;
         }
-        before != self.first
+        before != self.first_page
     }
 }
 
@@ -83,23 +85,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_last_places_are_remembered() {
-        let mut entries = Entries::default();
-        let known = |index: u64| Known {
-            mark: EntryId::new(Index(index), Term(1)),
-            parent: Term(1),
+    fn retains_only_recent_indexes() {
+        let mut entries = EntryHistory::default();
+        let observed = |index: u64| ObservedEntry {
+            entry_id: EntryId::new(Index(index), Term(1)),
+            prev_term: Term(1),
             digest: index,
             seq: index as u32,
         };
-        let most = PLACES_MAX;
-        for index in 1..2 * most {
-            entries.put(known(index));
+        let capacity = MAX_INDEXES;
+        for index in 1..2 * capacity {
+            entries.insert(observed(index));
         }
-        assert_eq!(entries.floor(), Index(most));
-        assert_eq!(entries.get(known(most - 1).mark), None);
-        assert_eq!(entries.get(known(most).mark), Some(&known(most)));
-        assert_eq!(entries.pages.len(), PAGES_MAX);
-        entries.put(known(most * 9));
+        assert_eq!(entries.floor(), Index(capacity));
+        assert_eq!(entries.get(observed(capacity - 1).entry_id), None);
+        assert_eq!(entries.get(observed(capacity).entry_id), Some(&observed(capacity)));
+        assert_eq!(entries.pages.len(), MAX_PAGES);
+        entries.insert(observed(capacity * 9));
         assert_eq!(entries.pages.len(), 1, "a leap does not fill the room between");
     }
 }

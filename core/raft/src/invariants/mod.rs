@@ -7,43 +7,43 @@
 //! Events must be observed in emission order. Lying or corrupt disks are outside Raft's fault
 //! model; the checker reports their consequences.
 
+mod definitions;
 mod entries;
-mod law;
 mod state;
 mod terms;
 
 use crate::{
-    Durable, Entry, EntryId, Index, Membership, Note, Payload, ReplicaId, Role, Term, quorum,
+    Durable, Entry, EntryId, Index, Membership, Payload, RaftEvent, ReplicaId, Role, Term, quorum,
 };
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use entries::{Entries, Known, PLACES_MAX};
-pub use law::{Law, Sometimes, Violation};
+pub use definitions::{RaftCoverage, RaftInvariant, Violation};
+use entries::{EntryHistory, MAX_INDEXES, ObservedEntry};
 use shardlab_base::{NodeId, Time};
-use state::States;
-use terms::Terms;
+use state::DigestHistory;
+use terms::TermRuns;
 
 #[derive(Clone, Debug, Default)]
-struct Seen {
+struct ObservedNode {
     /// The next event reports the recovered log.
-    fresh: bool,
-    leads: bool,
+    just_started: bool,
+    is_leader: bool,
     term: Term,
-    log: Terms,
+    log: TermRuns,
     commit: (Index, u32),
     /// Recent votes. Kept across disk loss, because no replica id may ever vote twice in a term.
-    votes: Vec<Ballot>,
+    votes: Vec<ObservedVote>,
     /// Last durable entry. `lost_up_to` is its highest value before a wipe or corruption.
     disk: EntryId,
-    emptied: EntryId,
+    lost_up_to: EntryId,
     /// The disk lost writes that it had reported durable.
-    lied: bool,
+    disk_lied: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Ballot {
+struct ObservedVote {
     to: NodeId,
     term: Term,
     replica: ReplicaId,
@@ -51,28 +51,28 @@ struct Ballot {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Laws {
-    nodes: Vec<Seen>,
+pub struct RaftChecker {
+    nodes: Vec<ObservedNode>,
     leaders: Vec<(Term, NodeId, u32)>,
-    entries: Entries,
+    entries: EntryHistory,
     /// The longest prefix committed by any node.
-    committed: Terms,
+    committed: TermRuns,
     /// For each term that committed entries: the first such index, the term and the trace event.
-    led: Vec<(Index, Term, u32)>,
-    sometimes: Sometimes,
+    commit_terms: Vec<(Index, Term, u32)>,
+    coverage: RaftCoverage,
     violations: Rc<Vec<Violation>>,
-    count: u32,
-    states: States,
+    violation_count: u32,
+    states: DigestHistory,
 }
 
 /// Violations recorded per invariant; further ones are only counted.
-const VIOLATIONS_MAX: usize = 32;
+const MAX_VIOLATIONS: usize = 32;
 /// Limit on remembered leaders, and on votes per node.
-const TERMS_MAX: usize = 1_024;
+const MAX_TERMS: usize = 1_024;
 /// Nodes with higher ids are ignored.
-const NODES_MAX: usize = 4_096;
+const MAX_NODES: usize = 4_096;
 
-impl Laws {
+impl RaftChecker {
     #[must_use]
     pub fn new() -> Self {
         Self::default()
@@ -85,13 +85,13 @@ impl Laws {
     }
 
     #[must_use]
-    pub fn count(&self) -> u32 {
-        self.count
+    pub fn violation_count(&self) -> u32 {
+        self.violation_count
     }
 
     #[must_use]
-    pub fn sometimes(&self) -> Sometimes {
-        self.sometimes
+    pub fn coverage(&self) -> RaftCoverage {
+        self.coverage
     }
 
     /// The highest index committed by any node.
@@ -100,176 +100,199 @@ impl Laws {
         self.committed.last()
     }
 
-    pub fn started(&mut self, node: NodeId) {
-        if let Some(seen) = self.seen(node) {
-            seen.fresh = true;
-            seen.leads = false;
-            seen.commit = (Index(0), 0);
+    pub fn on_started(&mut self, node: NodeId) {
+        if let Some(observed) = self.node_mut(node) {
+            observed.just_started = true;
+            observed.is_leader = false;
+            observed.commit = (Index(0), 0);
         }
     }
 
-    pub fn wiped(&mut self, node: NodeId) {
-        if let Some(seen) = self.seen(node) {
-            let emptied = seen.emptied.max(seen.disk);
-            let votes = core::mem::take(&mut seen.votes);
-            *seen = Seen { emptied, votes, lied: seen.lied, ..Seen::default() };
+    pub fn on_wiped(&mut self, node: NodeId) {
+        if let Some(observed) = self.node_mut(node) {
+            let lost_up_to = observed.lost_up_to.max(observed.disk);
+            let votes = core::mem::take(&mut observed.votes);
+            *observed = ObservedNode {
+                lost_up_to,
+                votes,
+                disk_lied: observed.disk_lied,
+                ..ObservedNode::default()
+            };
         }
     }
 
     /// Excuses the node from later durability checks.
-    pub fn lied(&mut self, node: NodeId) {
-        if let Some(seen) = self.seen(node) {
-            seen.lied = true;
+    pub fn on_disk_lied(&mut self, node: NodeId) {
+        if let Some(observed) = self.node_mut(node) {
+            observed.disk_lied = true;
         }
     }
 
-    pub fn landed(&mut self, node: NodeId, last: EntryId) {
-        if let Some(seen) = self.seen(node) {
-            seen.disk = last;
+    pub fn on_persisted(&mut self, node: NodeId, last: EntryId) {
+        if let Some(observed) = self.node_mut(node) {
+            observed.disk = last;
         }
     }
 
     /// The last index up to which `disk` holds the committed log.
     #[must_use]
-    pub fn covered<P: Payload>(&self, disk: &Durable<P>) -> Index {
-        let snapshot = disk.snapshot.as_ref().map_or(Index(0), |kept| kept.mark.index);
+    pub fn committed_prefix<P: Payload>(&self, disk: &Durable<P>) -> Index {
+        let snapshot =
+            disk.snapshot.as_ref().map_or(Index(0), |snapshot| snapshot.last_included.index);
         let mut at = disk.log.last().index.min(self.committed.last());
         // Skip a divergent suffix.
         while at > snapshot
             && disk
                 .log
                 .term(at)
-                .is_some_and(|term| self.committed.at(at).is_some_and(|known| known != term))
+                .is_some_and(|term| self.committed.term_at(at).is_some_and(|known| known != term))
         {
-            at = at.before();
+            at = at.prev();
         }
         at.max(snapshot)
     }
 
     /// Checks that an entry committed by a leader is durable on a quorum. `has_entry` tests the
     /// disk of the replica listed in `members`. Disks that lie or were wiped since are excused.
-    pub fn on_disks(
+    pub fn check_durability(
         &mut self,
         at: Time,
         seq: u32,
         node: NodeId,
-        mark: EntryId,
+        entry_id: EntryId,
         members: &Membership,
-        keeps: impl Fn(NodeId) -> bool,
+        has_entry: impl Fn(NodeId) -> bool,
     ) {
-        let had = |voter: NodeId| {
-            let seen = self.nodes.get(voter.index());
-            seen.is_some_and(|seen| seen.lied || seen.emptied >= mark)
+        let is_excused = |voter: NodeId| {
+            let observed = self.nodes.get(voter.index());
+            observed.is_some_and(|observed| observed.disk_lied || observed.lost_up_to >= entry_id)
         };
-        let vote = |voter: NodeId| Some(keeps(voter) || had(voter));
+        let vote = |voter: NodeId| Some(has_entry(voter) || is_excused(voter));
         let won = quorum::joint_tally(&members.voters, &members.outgoing, vote);
-        let sound = |voter: NodeId| Some(keeps(voter));
-        let shown = quorum::joint_tally(&members.voters, &members.outgoing, sound);
+        let strict_vote = |voter: NodeId| Some(has_entry(voter));
+        let strict_tally = quorum::joint_tally(&members.voters, &members.outgoing, strict_vote);
         // A check that passes only through excused disks does not count as coverage.
-        let excused = won == quorum::Tally::Won && shown != quorum::Tally::Won;
-        self.sometimes.stored += u64::from(!excused);
-        if won != quorum::Tally::Won {
-            let whole = members.voters.iter().filter(|voter| keeps(**voter)).count();
-            let words = format!(
-                "{node} commits {mark}, and {whole} of {} disks have it",
+        let excused = won == quorum::VoteResult::Won && strict_tally != quorum::VoteResult::Won;
+        self.coverage.durability_checks += u64::from(!excused);
+        if won != quorum::VoteResult::Won {
+            let copies = members.voters.iter().filter(|voter| has_entry(**voter)).count();
+            let message = format!(
+                "{node} commits {entry_id}, and {copies} of {} disks have it",
                 members.voters.len()
             );
-            self.broken(Law::Stored, Here { at, seq, node }, None, words);
+            self.report(RaftInvariant::Durability, EventOrigin { at, seq, node }, None, message);
         }
     }
 
     /// Compares a replica's state digest with the first one reported at `index`.
-    pub fn applied(&mut self, at: Time, seq: u32, node: NodeId, index: Index, digest: u64) {
-        match self.states.meet(index, (digest, node, seq)) {
+    pub fn on_applied(&mut self, at: Time, seq: u32, node: NodeId, index: Index, digest: u64) {
+        match self.states.lookup_or_record(index, (digest, node, seq)) {
             None => {}
-            Some((same, other, before)) => {
-                self.sometimes.compared += u64::from(other != node);
-                if same != digest {
-                    let words = format!(
+            Some((expected, other, before)) => {
+                self.coverage.state_comparisons += u64::from(other != node);
+                if expected != digest {
+                    let message = format!(
                         "after entry {} the state of {node} is another than that of {other}",
                         index.0
                     );
-                    self.broken(Law::SameDigest, Here { at, seq, node }, Some(before), words);
+                    self.report(
+                        RaftInvariant::ReplicaConsistency,
+                        EventOrigin { at, seq, node },
+                        Some(before),
+                        message,
+                    );
                 }
             }
         }
     }
 
-    fn seen(&mut self, node: NodeId) -> Option<&mut Seen> {
-        let place = node.index();
-        if place >= NODES_MAX {
+    fn node_mut(&mut self, node: NodeId) -> Option<&mut ObservedNode> {
+        let position = node.index();
+        if position >= MAX_NODES {
             return None;
         }
-        if self.nodes.len() <= place {
-            self.nodes.resize(place + 1, Seen::default());
+        if self.nodes.len() <= position {
+            self.nodes.resize(position + 1, ObservedNode::default());
         }
-        self.nodes.get_mut(place)
+        self.nodes.get_mut(position)
     }
 
-    fn broken(&mut self, law: Law, here: Here, before: Option<u32>, words: String) {
-        self.count = self.count.saturating_add(1);
-        let kept = self.violations.iter().filter(|kept| kept.law == law).count();
-        if kept < VIOLATIONS_MAX {
-            let Here { at, seq, node } = here;
-            let violation = Violation { law, at, seq, before, node, words };
+    fn report(
+        &mut self,
+        invariant: RaftInvariant,
+        origin: EventOrigin,
+        before: Option<u32>,
+        message: String,
+    ) {
+        self.violation_count = self.violation_count.saturating_add(1);
+        let recorded =
+            self.violations.iter().filter(|recorded| recorded.invariant == invariant).count();
+        if recorded < MAX_VIOLATIONS {
+            let EventOrigin { at, seq, node } = origin;
+            let violation =
+                Violation { invariant, at, seq, conflicting_seq: before, node, message };
             Rc::make_mut(&mut self.violations).push(violation);
         }
     }
 
-    pub fn read<P: Payload>(&mut self, at: Time, seq: u32, node: NodeId, note: &Note<P>) {
-        if self.seen(node).is_none() {
+    pub fn observe<P: Payload>(&mut self, at: Time, seq: u32, node: NodeId, event: &RaftEvent<P>) {
+        if self.node_mut(node).is_none() {
             return;
         }
-        let here = Here { at, seq, node };
-        let sometimes = &mut self.sometimes;
-        match note {
-            Note::Became { role, term, last } => self.on_became(here, *role, *term, *last),
-            Note::Voted { to, term, replica } => self.on_voted(here, *to, *term, *replica),
-            Note::Appended { after, entries } => self.on_appended(here, *after, entries),
-            Note::Truncated { after } => self.on_truncated(here, *after),
-            Note::Committed { upto, .. } => self.on_committed(here, *upto),
-            Note::Installed { mark, .. } => self.on_installed(here, *mark),
-            Note::Compacted { .. } => sometimes.compactions += 1,
-            Note::Members { members, .. } => {
-                sometimes.memberships += 1;
-                sometimes.joint += u32::from(members.is_joint());
+        let origin = EventOrigin { at, seq, node };
+        let coverage = &mut self.coverage;
+        match event {
+            RaftEvent::RoleChanged { role, term, last } => {
+                self.on_role_changed(origin, *role, *term, *last)
             }
-            Note::Transferring { .. } => sometimes.transfers += 1,
-            Note::QuorumLost { .. } => sometimes.quorums_lost += 1,
-            Note::SnapshotSent { .. } => sometimes.snapshots_sent += 1,
-            Note::DiskLost { .. } => self.on_disk_lost(here),
-            Note::Forgot { .. } => sometimes.forgot += 1,
-            Note::TransferEnded | Note::AtOdds { .. } => {}
+            RaftEvent::Voted { to, term, replica } => self.on_voted(origin, *to, *term, *replica),
+            RaftEvent::Appended { after, entries } => self.on_appended(origin, *after, entries),
+            RaftEvent::Truncated { after } => self.on_truncated(origin, *after),
+            RaftEvent::Committed { upto, .. } => self.on_committed(origin, *upto),
+            RaftEvent::SnapshotInstalled { last_included: entry_id, .. } => {
+                self.on_installed(origin, *entry_id)
+            }
+            RaftEvent::Compacted { .. } => coverage.compactions += 1,
+            RaftEvent::Members { members, .. } => {
+                coverage.memberships += 1;
+                coverage.joint_memberships += u32::from(members.is_joint());
+            }
+            RaftEvent::Transferring { .. } => coverage.transfers += 1,
+            RaftEvent::QuorumLost { .. } => coverage.quorums_lost += 1,
+            RaftEvent::SnapshotSent { .. } => coverage.snapshots_sent += 1,
+            RaftEvent::DiskLost { .. } => self.on_disk_lost(origin),
+            RaftEvent::FollowerLostData { .. } => coverage.losses_detected += 1,
+            RaftEvent::TransferAborted | RaftEvent::CommitConflict { .. } => {}
         }
     }
 
     // --- Terms and votes -------------------------------------------------------------------------
 
-    fn on_became(&mut self, here: Here, role: Role, term: Term, last: EntryId) {
-        let Here { seq, node, .. } = here;
-        if core::mem::take(&mut self.nodes[node.index()].fresh) {
-            let log = self.rebuilt(last);
-            let seen = &mut self.nodes[node.index()];
-            seen.term = term;
-            seen.log = log;
-            self.sometimes.restarts += u32::from(last.index > Index(0));
+    fn on_role_changed(&mut self, origin: EventOrigin, role: Role, term: Term, last: EntryId) {
+        let EventOrigin { seq, node, .. } = origin;
+        if core::mem::take(&mut self.nodes[node.index()].just_started) {
+            let log = self.reconstruct_log(last);
+            let observed = &mut self.nodes[node.index()];
+            observed.term = term;
+            observed.log = log;
+            self.coverage.restarts += u32::from(last.index > Index(0));
         }
-        let seen = &mut self.nodes[node.index()];
-        let before = core::mem::replace(&mut seen.term, term);
-        seen.leads = role == Role::Leader;
+        let observed = &mut self.nodes[node.index()];
+        let before = core::mem::replace(&mut observed.term, term);
+        observed.is_leader = role == Role::Leader;
         if term < before {
-            let words = format!("{node} went from term {} back to term {}", before.0, term.0);
-            self.broken(Law::NoWayBack, here, None, words);
+            let message = format!("{node} went from term {} back to term {}", before.0, term.0);
+            self.report(RaftInvariant::Monotonicity, origin, None, message);
         }
         match role {
             Role::Follower => {}
-            Role::PreCandidate => self.sometimes.pre_candidates += 1,
-            Role::Candidate => self.sometimes.candidates += 1,
+            Role::PreCandidate => self.coverage.pre_candidates += 1,
+            Role::Candidate => self.coverage.candidates += 1,
             Role::Leader => {
-                self.sometimes.leaders += 1;
-                self.check_alone(here, term);
-                self.check_complete(here, term);
-                if self.leaders.len() >= TERMS_MAX {
+                self.coverage.leaders += 1;
+                self.check_election_safety(origin, term);
+                self.check_leader_completeness(origin, term);
+                if self.leaders.len() >= MAX_TERMS {
                     self.leaders.remove(0);
                 }
                 self.leaders.push((term, node, seq));
@@ -277,206 +300,216 @@ impl Laws {
         }
     }
 
-    fn on_disk_lost(&mut self, here: Here) {
-        self.sometimes.disks_lost += 1;
-        let seen = &mut self.nodes[here.node.index()];
-        seen.emptied = seen.emptied.max(seen.disk);
+    fn on_disk_lost(&mut self, origin: EventOrigin) {
+        self.coverage.disks_lost += 1;
+        let observed = &mut self.nodes[origin.node.index()];
+        observed.lost_up_to = observed.lost_up_to.max(observed.disk);
     }
 
-    fn check_alone(&mut self, here: Here, term: Term) {
-        let node = here.node;
+    fn check_election_safety(&mut self, origin: EventOrigin, term: Term) {
+        let node = origin.node;
         let other = self.leaders.iter().find(|leader| leader.0 == term && leader.1 != node);
         if let Some((_, other, before)) = other.copied() {
-            let words = format!("{node} leads in term {}, and so does {other}", term.0);
-            self.broken(Law::OneLeader, here, Some(before), words);
+            let message = format!("{node} leads in term {}, and so does {other}", term.0);
+            self.report(RaftInvariant::ElectionSafety, origin, Some(before), message);
         }
     }
 
     /// A new leader must hold all entries committed in terms up to its own (its own matters if a
     /// lost disk lets a term repeat). A stale leader elected by delayed votes may lack those of
     /// later terms.
-    fn check_complete(&mut self, here: Here, term: Term) {
-        let node = here.node;
-        self.sometimes.heirs += u32::from(self.committed.last() > Index(0));
-        let place = self.led.partition_point(|(_, of, _)| *of <= term);
-        let upto = match self.led.get(place) {
-            Some((from, ..)) => from.before(),
+    fn check_leader_completeness(&mut self, origin: EventOrigin, term: Term) {
+        let node = origin.node;
+        self.coverage.leaders_after_commit += u32::from(self.committed.last() > Index(0));
+        let position = self.commit_terms.partition_point(|(_, of, _)| *of <= term);
+        let upto = match self.commit_terms.get(position) {
+            Some((from, ..)) => from.prev(),
             None => self.committed.last(),
         };
         let log = &self.nodes[node.index()].log;
         let missing = log
-            .differs(&self.committed, Index(0), upto)
+            .first_conflict(&self.committed, Index(0), upto)
             .or_else(|| (log.last() < upto).then(|| log.last().next()));
         if let Some(index) = missing {
-            let words = format!(
+            let message = format!(
                 "{node} leads in term {} without entry {}, which is committed",
                 term.0, index.0
             );
             let before = self.committed_by(index);
-            self.broken(Law::LeaderComplete, here, before, words);
+            self.report(RaftInvariant::LeaderCompleteness, origin, before, message);
         }
     }
 
     /// The first commit event of the term in which `index` was committed.
     fn committed_by(&self, index: Index) -> Option<u32> {
-        let place = self.led.partition_point(|(from, ..)| *from <= index).checked_sub(1)?;
-        Some(self.led[place].2)
+        let position =
+            self.commit_terms.partition_point(|(from, ..)| *from <= index).checked_sub(1)?;
+        Some(self.commit_terms[position].2)
     }
 
-    fn on_voted(&mut self, here: Here, to: NodeId, term: Term, replica: ReplicaId) {
-        let node = here.node;
-        self.sometimes.votes += u32::from(to != node);
+    fn on_voted(&mut self, origin: EventOrigin, to: NodeId, term: Term, replica: ReplicaId) {
+        let node = origin.node;
+        self.coverage.votes += u32::from(to != node);
         let votes = &mut self.nodes[node.index()].votes;
-        let twice = |vote: &&Ballot| (vote.term, vote.replica) == (term, replica) && vote.to != to;
-        let other = votes.iter().find(twice).copied();
-        if votes.len() >= TERMS_MAX {
+        let conflicts =
+            |vote: &&ObservedVote| (vote.term, vote.replica) == (term, replica) && vote.to != to;
+        let other = votes.iter().find(conflicts).copied();
+        if votes.len() >= MAX_TERMS {
             votes.remove(0);
         }
-        votes.push(Ballot { to, term, replica, seq: here.seq });
+        votes.push(ObservedVote { to, term, replica, seq: origin.seq });
         if let Some(before) = other {
-            let words = format!("{node} votes for {to} in term {}, and for {}", term.0, before.to);
-            self.broken(Law::OneVote, here, Some(before.seq), words);
+            let message =
+                format!("{node} votes for {to} in term {}, and for {}", term.0, before.to);
+            self.report(RaftInvariant::OneVote, origin, Some(before.seq), message);
         }
     }
 
     // --- Logs ------------------------------------------------------------------------------------
 
     /// The log ending at `last`, as far back as the history reaches.
-    fn rebuilt(&self, last: EntryId) -> Terms {
+    fn reconstruct_log(&self, last: EntryId) -> TermRuns {
         if last.index == Index(0) {
-            return Terms::default();
+            return TermRuns::default();
         }
-        let mut log = Terms::behind(last);
-        let mut mark = last;
-        while let Some(known) = self.entries.get(mark) {
-            mark = EntryId::new(mark.index.before(), known.parent);
-            if mark.index <= self.entries.floor() {
+        let mut log = TermRuns::ending_at(last);
+        let mut entry_id = last;
+        while let Some(known) = self.entries.get(entry_id) {
+            entry_id = EntryId::new(entry_id.index.prev(), known.prev_term);
+            if entry_id.index <= self.entries.floor() {
                 break;
             }
-            log.push_front(mark);
+            log.push_front(entry_id);
         }
         log
     }
 
-    fn on_appended<P: Payload>(&mut self, here: Here, after: Index, entries: &[Entry<P>]) {
-        let Here { node, seq, .. } = here;
-        self.sometimes.appends += 1;
-        self.check_kept(here, after);
-        let seen = &mut self.nodes[node.index()];
-        if after > seen.log.last() {
-            let words = format!(
+    fn on_appended<P: Payload>(&mut self, origin: EventOrigin, after: Index, entries: &[Entry<P>]) {
+        let EventOrigin { node, seq, .. } = origin;
+        self.coverage.appends += 1;
+        self.check_truncation(origin, after);
+        let observed = &mut self.nodes[node.index()];
+        if after > observed.log.last() {
+            let message = format!(
                 "{node} appends behind place {}, and its log ends at {}",
                 after.0,
-                seen.log.last().0
+                observed.log.last().0
             );
-            self.broken(Law::LogMatching, here, None, words);
-            self.nodes[node.index()].log = Terms::unknown(after);
+            self.report(RaftInvariant::LogMatching, origin, None, message);
+            self.nodes[node.index()].log = TermRuns::unknown(after);
         }
         let log = &mut self.nodes[node.index()].log;
         log.truncate(after);
         // Entries older than the history are not checked.
-        let mut parent = log.at(after);
+        let mut prev_term = log.term_at(after);
         for entry in entries {
             let log = &mut self.nodes[node.index()].log;
             log.push(entry.term);
-            let mark = EntryId::new(log.last(), entry.term);
+            let entry_id = EntryId::new(log.last(), entry.term);
             let digest = entry.digest();
-            match self.entries.get(mark).copied() {
+            match self.entries.get(entry_id).copied() {
                 Some(known)
-                    if known.digest != digest || parent.is_some_and(|p| p != known.parent) =>
+                    if known.digest != digest
+                        || prev_term.is_some_and(|p| p != known.prev_term) =>
                 {
                     let what = if known.digest == digest { "behind another" } else { "different" };
-                    let words = format!("{node} holds {mark}, and it is {what} than elsewhere");
-                    self.broken(Law::LogMatching, here, Some(known.seq), words);
+                    let message =
+                        format!("{node} holds {entry_id}, and it is {what} than elsewhere");
+                    self.report(RaftInvariant::LogMatching, origin, Some(known.seq), message);
                 }
-                Some(known) => self.sometimes.shared += u64::from(known.seq != seq),
+                Some(known) => self.coverage.replicated_entries += u64::from(known.seq != seq),
                 None => {
-                    if let Some(parent) = parent {
-                        self.remember(Known { mark, parent, digest, seq });
+                    if let Some(prev_term) = prev_term {
+                        self.record_entry(ObservedEntry { entry_id, prev_term, digest, seq });
                     }
                 }
             }
-            parent = Some(entry.term);
+            prev_term = Some(entry.term);
         }
     }
 
-    fn remember(&mut self, known: Known) {
-        if self.entries.put(known) {
+    fn record_entry(&mut self, known: ObservedEntry) {
+        if self.entries.insert(known) {
             let floor = self.entries.floor();
-            self.committed.forget(floor);
+            self.committed.discard_before(floor);
             for node in &mut self.nodes {
-                node.log.forget(floor);
+                node.log.discard_before(floor);
             }
-            let gone = self.led.partition_point(|(from, ..)| *from <= floor).saturating_sub(1);
-            self.led.drain(..gone);
+            let evicted =
+                self.commit_terms.partition_point(|(from, ..)| *from <= floor).saturating_sub(1);
+            self.commit_terms.drain(..evicted);
         }
     }
 
     /// Checks that discarding the entries after `after` affects neither committed entries nor a
     /// leader's log.
-    fn check_kept(&mut self, here: Here, after: Index) {
-        let node = here.node;
-        let seen = &self.nodes[node.index()];
-        let (commit, last) = (seen.commit, seen.log.last());
+    fn check_truncation(&mut self, origin: EventOrigin, after: Index) {
+        let node = origin.node;
+        let observed = &self.nodes[node.index()];
+        let (commit, last) = (observed.commit, observed.log.last());
         if after < commit.0.min(last) {
-            let words = format!(
+            let message = format!(
                 "{node} lets go of what stands behind place {}, and {} was committed",
                 after.0, commit.0.0
             );
-            self.broken(Law::CommittedStays, here, Some(commit.1), words);
+            self.report(RaftInvariant::CommitStability, origin, Some(commit.1), message);
         }
-        if self.nodes[node.index()].leads && after < last {
-            let words = format!("{node} leads and lets go of what stands behind place {}", after.0);
-            self.broken(Law::LeaderAppends, here, None, words);
+        if self.nodes[node.index()].is_leader && after < last {
+            let message =
+                format!("{node} leads and lets go of what stands behind place {}", after.0);
+            self.report(RaftInvariant::LeaderAppendOnly, origin, None, message);
         }
     }
 
-    fn on_truncated(&mut self, here: Here, after: Index) {
-        self.sometimes.truncations += 1;
-        self.check_kept(here, after);
-        self.nodes[here.node.index()].log.truncate(after);
+    fn on_truncated(&mut self, origin: EventOrigin, after: Index) {
+        self.coverage.truncations += 1;
+        self.check_truncation(origin, after);
+        self.nodes[origin.node.index()].log.truncate(after);
     }
 
-    fn on_installed(&mut self, here: Here, mark: EntryId) {
-        self.sometimes.installs += 1;
-        let node = here.node;
+    fn on_installed(&mut self, origin: EventOrigin, entry_id: EntryId) {
+        self.coverage.installs += 1;
+        let node = origin.node;
         let commit = self.nodes[node.index()].commit;
-        if mark.index < commit.0 {
-            let words =
-                format!("{node} takes a snapshot up to {mark}, and {} was committed", commit.0.0);
-            self.broken(Law::CommittedStays, here, Some(commit.1), words);
+        if entry_id.index < commit.0 {
+            let message = format!(
+                "{node} takes a snapshot up to {entry_id}, and {} was committed",
+                commit.0.0
+            );
+            self.report(RaftInvariant::CommitStability, origin, Some(commit.1), message);
         }
-        if self.nodes[node.index()].leads {
-            let words = format!("{node} leads and takes a snapshot up to {mark}");
-            self.broken(Law::LeaderAppends, here, None, words);
+        if self.nodes[node.index()].is_leader {
+            let message = format!("{node} leads and takes a snapshot up to {entry_id}");
+            self.report(RaftInvariant::LeaderAppendOnly, origin, None, message);
         }
-        self.nodes[node.index()].log = self.rebuilt(mark);
+        self.nodes[node.index()].log = self.reconstruct_log(entry_id);
     }
 
     // --- Commits ---------------------------------------------------------------------------------
 
-    fn on_committed(&mut self, here: Here, upto: Index) {
-        let Here { node, seq, .. } = here;
-        let seen = &mut self.nodes[node.index()];
-        let (before, proof) = seen.commit;
+    fn on_committed(&mut self, origin: EventOrigin, upto: Index) {
+        let EventOrigin { node, seq, .. } = origin;
+        let observed = &mut self.nodes[node.index()];
+        let (before, commit_seq) = observed.commit;
         if upto < before {
-            let words = format!("{node} went from commit {} back to {}", before.0, upto.0);
-            self.broken(Law::NoWayBack, here, Some(proof), words);
+            let message = format!("{node} went from commit {} back to {}", before.0, upto.0);
+            self.report(RaftInvariant::Monotonicity, origin, Some(commit_seq), message);
             return;
         }
-        seen.commit = (upto, seq);
-        let term = seen.term;
-        self.sometimes.agreed += u64::from(upto > before && before < self.committed.last());
-        let seen = &self.nodes[node.index()];
-        let last = seen.log.last();
+        observed.commit = (upto, seq);
+        let term = observed.term;
+        self.coverage.repeated_commits +=
+            u64::from(upto > before && before < self.committed.last());
+        let observed = &self.nodes[node.index()];
+        let last = observed.log.last();
         if upto > last {
-            let words = format!("{node} commits {}, and its log ends at {}", upto.0, last.0);
-            self.broken(Law::SameState, here, None, words);
+            let message = format!("{node} commits {}, and its log ends at {}", upto.0, last.0);
+            self.report(RaftInvariant::StateMachineSafety, origin, None, message);
         }
         let log = &self.nodes[node.index()].log;
-        if let Some(index) = log.differs(&self.committed, before, upto) {
-            let terms = (log.at(index), self.committed.at(index));
-            let words = format!(
+        if let Some(index) = log.first_conflict(&self.committed, before, upto) {
+            let terms = (log.term_at(index), self.committed.term_at(index));
+            let message = format!(
                 "{node} commits {}@{}, and {}@{} is committed there",
                 index.0,
                 terms.0.unwrap_or_default().0,
@@ -484,42 +517,44 @@ impl Laws {
                 terms.1.unwrap_or_default().0
             );
             let before = self.committed_by(index);
-            self.broken(Law::SameState, here, before, words);
+            self.report(RaftInvariant::StateMachineSafety, origin, before, message);
         }
-        self.extend_committed(here, term, upto);
+        self.extend_committed(origin, term, upto);
     }
 
-    fn extend_committed(&mut self, here: Here, term: Term, upto: Index) {
+    fn extend_committed(&mut self, origin: EventOrigin, term: Term, upto: Index) {
         let known = self.committed.last();
-        let log = &self.nodes[here.node.index()].log;
+        let log = &self.nodes[origin.node.index()].log;
         let upto = upto.min(log.last());
         if upto <= known {
             return;
         }
-        self.sometimes.commits = self.sometimes.commits.saturating_add(upto.0 - known.0);
+        self.coverage.commits = self.coverage.commits.saturating_add(upto.0 - known.0);
         // Bound the loop against absurd indexes.
-        for index in known.0.max(upto.0.saturating_sub(PLACES_MAX)) + 1..=upto.0 {
-            match log.at(Index(index)) {
+        for index in known.0.max(upto.0.saturating_sub(MAX_INDEXES)) + 1..=upto.0 {
+            match log.term_at(Index(index)) {
                 Some(term) if self.committed.last().0 + 1 == index => self.committed.push(term),
                 // The prefix is unknown.
-                Some(term) => self.committed = Terms::behind(EntryId::new(Index(index), term)),
+                Some(term) => {
+                    self.committed = TermRuns::ending_at(EntryId::new(Index(index), term))
+                }
                 None => {}
             }
         }
-        if self.led.last().is_none_or(|(_, of, _)| *of < term) {
-            self.led.push((known.next(), term, here.seq));
+        if self.commit_terms.last().is_none_or(|(_, of, _)| *of < term) {
+            self.commit_terms.push((known.next(), term, origin.seq));
         }
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Here {
+struct EventOrigin {
     at: Time,
     seq: u32,
     node: NodeId,
 }
 
 #[cfg(test)]
-mod mistake;
+mod planted_bugs;
 #[cfg(test)]
 mod tests;

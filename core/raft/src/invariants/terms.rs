@@ -5,15 +5,15 @@ use alloc::vec::Vec;
 
 /// Each run is its first index and its term. Terms before the first run are unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Terms {
+pub(super) struct TermRuns {
     runs: Vec<(Index, Term)>,
     last: Index,
 }
 
-impl Terms {
+impl TermRuns {
     /// A log of which only the last entry is known.
-    pub(super) fn behind(mark: EntryId) -> Self {
-        Self { runs: alloc::vec![(mark.index, mark.term)], last: mark.index }
+    pub(super) fn ending_at(entry_id: EntryId) -> Self {
+        Self { runs: alloc::vec![(entry_id.index, entry_id.term)], last: entry_id.index }
     }
 
     /// A log of which only the length is known.
@@ -26,7 +26,7 @@ impl Terms {
     }
 
     /// `None` if unknown. Index zero has term zero.
-    pub(super) fn at(&self, index: Index) -> Option<Term> {
+    pub(super) fn term_at(&self, index: Index) -> Option<Term> {
         if index == Index(0) {
             return Some(Term(0));
         }
@@ -41,10 +41,10 @@ impl Terms {
         }
     }
 
-    pub(super) fn push_front(&mut self, mark: EntryId) {
+    pub(super) fn push_front(&mut self, entry_id: EntryId) {
         match self.runs.first_mut() {
-            Some((from, term)) if *term == mark.term => *from = mark.index,
-            _ => self.runs.insert(0, (mark.index, mark.term)),
+            Some((from, term)) if *term == entry_id.term => *from = entry_id.index,
+            _ => self.runs.insert(0, (entry_id.index, entry_id.term)),
         }
     }
 
@@ -55,21 +55,21 @@ impl Terms {
         }
     }
 
-    pub(super) fn forget(&mut self, before: Index) {
-        let gone = self.runs.partition_point(|(from, _)| *from <= before).saturating_sub(1);
-        self.runs.drain(..gone);
+    pub(super) fn discard_before(&mut self, before: Index) {
+        let discarded = self.runs.partition_point(|(from, _)| *from <= before).saturating_sub(1);
+        self.runs.drain(..discarded);
         if let Some((from, _)) = self.runs.first_mut() {
             *from = (*from).max(before);
         }
     }
 
     /// The first index above `after` and up to `upto` where both terms are known and differ.
-    pub(super) fn differs(&self, other: &Self, after: Index, upto: Index) -> Option<Index> {
-        let known = |terms: &Self| terms.runs.first().map(|(from, _)| *from);
-        let mut at = after.next().max(known(self)?).max(known(other)?);
+    pub(super) fn first_conflict(&self, other: &Self, after: Index, upto: Index) -> Option<Index> {
+        let first_known = |terms: &Self| terms.runs.first().map(|(from, _)| *from);
+        let mut at = after.next().max(first_known(self)?).max(first_known(other)?);
         let end = upto.min(self.last).min(other.last);
         while at <= end {
-            if self.at(at) != other.at(at) {
+            if self.term_at(at) != other.term_at(at) {
                 return Some(at);
             }
             // Skip to the next run boundary in either log.
@@ -88,16 +88,16 @@ mod tests {
     use super::*;
     use shardlab_base::Rng;
 
-    fn of(terms: &[u32]) -> Terms {
-        let mut made = Terms::default();
+    fn of(terms: &[u32]) -> TermRuns {
+        let mut runs = TermRuns::default();
         for term in terms {
-            made.push(Term(*term));
+            runs.push(Term(*term));
         }
-        made
+        runs
     }
 
     #[test]
-    fn runs_say_what_a_plain_list_says() {
+    fn matches_vec_model() {
         let mut rng = Rng::derive(3, 3);
         for _ in 0..2_000 {
             let draw = |rng: &mut Rng| -> Vec<u32> {
@@ -110,30 +110,30 @@ mod tests {
             };
             let (one, two) = (draw(&mut rng), draw(&mut rng));
             let (after, upto) = (rng.below(9), rng.below(10));
-            let plain = (after..upto)
-                .map(|place| place as usize)
-                .find(|place| matches!((one.get(*place), two.get(*place)), (Some(a), Some(b)) if a != b))
-                .map(|place| Index(place as u64 + 1));
-            assert_eq!(of(&one).differs(&of(&two), Index(after), Index(upto)), plain);
-            let mut cut = of(&one);
-            cut.truncate(Index(upto));
-            let kept = &one[..one.len().min(upto as usize)];
-            assert_eq!(cut, of(kept));
-            for (place, term) in kept.iter().enumerate() {
-                assert_eq!(cut.at(Index(place as u64 + 1)), Some(Term(*term)));
+            let expected = (after..upto)
+                .map(|position| position as usize)
+                .find(|position| matches!((one.get(*position), two.get(*position)), (Some(a), Some(b)) if a != b))
+                .map(|position| Index(position as u64 + 1));
+            assert_eq!(of(&one).first_conflict(&of(&two), Index(after), Index(upto)), expected);
+            let mut truncated = of(&one);
+            truncated.truncate(Index(upto));
+            let prefix = &one[..one.len().min(upto as usize)];
+            assert_eq!(truncated, of(prefix));
+            for (position, term) in prefix.iter().enumerate() {
+                assert_eq!(truncated.term_at(Index(position as u64 + 1)), Some(Term(*term)));
             }
-            assert_eq!(cut.at(Index(kept.len() as u64 + 1)), None);
+            assert_eq!(truncated.term_at(Index(prefix.len() as u64 + 1)), None);
         }
     }
 
     #[test]
-    fn a_log_grows_at_its_front_and_is_forgotten_there() {
-        let mut terms = Terms::behind(EntryId::new(Index(5), Term(3)));
+    fn push_front_and_discard_before() {
+        let mut terms = TermRuns::ending_at(EntryId::new(Index(5), Term(3)));
         terms.push_front(EntryId::new(Index(4), Term(3)));
         terms.push_front(EntryId::new(Index(3), Term(1)));
-        assert_eq!(terms.at(Index(3)), Some(Term(1)));
-        assert_eq!((terms.at(Index(4)), terms.at(Index(2))), (Some(Term(3)), None));
-        terms.forget(Index(4));
-        assert_eq!((terms.at(Index(3)), terms.at(Index(5))), (None, Some(Term(3))));
+        assert_eq!(terms.term_at(Index(3)), Some(Term(1)));
+        assert_eq!((terms.term_at(Index(4)), terms.term_at(Index(2))), (Some(Term(3)), None));
+        terms.discard_before(Index(4));
+        assert_eq!((terms.term_at(Index(3)), terms.term_at(Index(5))), (None, Some(Term(3))));
     }
 }

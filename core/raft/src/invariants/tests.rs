@@ -1,7 +1,7 @@
 //! Tests each invariant with a violating history and a similar valid one.
 
 use super::*;
-use crate::{Membership, What};
+use crate::{EntryData, Membership};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 struct Numbers;
@@ -20,34 +20,34 @@ impl Payload for Numbers {
     }
 }
 
-struct Told {
-    laws: Laws,
+struct History {
+    checker: RaftChecker,
     seq: u32,
 }
 
-impl Told {
+impl History {
     fn new(nodes: u32) -> Self {
-        let mut told = Self { laws: Laws::new(), seq: 0 };
+        let mut history = Self { checker: RaftChecker::new(), seq: 0 };
         for node in 0..nodes {
-            told.start(node, 0, (0, 0));
+            history.start(node, 0, (0, 0));
         }
-        told
+        history
     }
 
-    fn note(&mut self, node: u32, note: &Note<Numbers>) -> &mut Self {
-        self.laws.read(Time(u64::from(self.seq)), self.seq, NodeId(node), note);
+    fn note(&mut self, node: u32, note: &RaftEvent<Numbers>) -> &mut Self {
+        self.checker.observe(Time(u64::from(self.seq)), self.seq, NodeId(node), note);
         self.seq += 1;
         self
     }
 
     fn start(&mut self, node: u32, term: u32, last: (u64, u32)) -> &mut Self {
-        self.laws.started(NodeId(node));
+        self.checker.on_started(NodeId(node));
         self.became(node, Role::Follower, term, last)
     }
 
     fn became(&mut self, node: u32, role: Role, term: u32, last: (u64, u32)) -> &mut Self {
         let last = EntryId::new(Index(last.0), Term(last.1));
-        self.note(node, &Note::Became { role, term: Term(term), last })
+        self.note(node, &RaftEvent::RoleChanged { role, term: Term(term), last })
     }
 
     fn leads(&mut self, node: u32, term: u32, last: (u64, u32)) -> &mut Self {
@@ -60,177 +60,231 @@ impl Told {
 
     fn votes_as(&mut self, replica: u32, node: u32, to: u32, term: u32) -> &mut Self {
         let replica = ReplicaId(replica);
-        self.note(node, &Note::Voted { to: NodeId(to), term: Term(term), replica })
+        self.note(node, &RaftEvent::Voted { to: NodeId(to), term: Term(term), replica })
     }
 
     /// Entries as term and command.
     fn appends(&mut self, node: u32, after: u64, entries: &[(u32, u32)]) -> &mut Self {
-        let entry = |(term, command): &(u32, u32)| Entry::new(Term(*term), What::Command(*command));
+        let entry =
+            |(term, command): &(u32, u32)| Entry::new(Term(*term), EntryData::Command(*command));
         let entries = entries.iter().map(entry).collect();
-        self.note(node, &Note::Appended { after: Index(after), entries })
+        self.note(node, &RaftEvent::Appended { after: Index(after), entries })
     }
 
-    fn cuts(&mut self, node: u32, after: u64) -> &mut Self {
-        self.note(node, &Note::Truncated { after: Index(after) })
+    fn truncates(&mut self, node: u32, after: u64) -> &mut Self {
+        self.note(node, &RaftEvent::Truncated { after: Index(after) })
     }
 
     fn commits(&mut self, node: u32, upto: u64) -> &mut Self {
-        self.note(node, &Note::Committed { upto: Index(upto), counted: None })
+        self.note(node, &RaftEvent::Committed { upto: Index(upto), counted: None })
     }
 
-    fn installs(&mut self, node: u32, mark: (u64, u32)) -> &mut Self {
-        let mark = EntryId::new(Index(mark.0), Term(mark.1));
-        self.note(node, &Note::Installed { mark, digest: 1 })
+    fn installs(&mut self, node: u32, entry_id: (u64, u32)) -> &mut Self {
+        let entry_id = EntryId::new(Index(entry_id.0), Term(entry_id.1));
+        self.note(node, &RaftEvent::SnapshotInstalled { last_included: entry_id, digest: 1 })
     }
 
     /// Each violation is paired with the earlier event that it contradicts.
     #[track_caller]
-    fn is(&self, expected: &[(Law, Option<u32>)]) {
-        let found: Vec<_> = self.laws.violations().iter().map(|v| (v.law, v.before)).collect();
-        assert_eq!(found, expected, "{:#?}", self.laws.violations());
-        if let Some(last) = self.laws.violations().last() {
+    fn assert_violations(&self, expected: &[(RaftInvariant, Option<u32>)]) {
+        let found: Vec<_> =
+            self.checker.violations().iter().map(|v| (v.invariant, v.conflicting_seq)).collect();
+        assert_eq!(found, expected, "{:#?}", self.checker.violations());
+        if let Some(last) = self.checker.violations().last() {
             assert_eq!(last.seq, self.seq - 1, "the event that broke it is the last one");
-            assert!(last.words.starts_with(&format!("{}", last.node)), "{}", last.words);
+            assert!(last.message.starts_with(&format!("{}", last.node)), "{}", last.message);
         }
     }
 }
 
 #[test]
-fn two_leaders_in_a_term_are_refused() {
-    let mut told = Told::new(3);
-    told.leads(0, 1, (0, 0)).leads(1, 2, (0, 0)).is(&[]);
-    told.leads(2, 2, (0, 0)).is(&[(Law::OneLeader, Some(4))]);
+fn rejects_two_leaders_in_term() {
+    let mut history = History::new(3);
+    history.leads(0, 1, (0, 0)).leads(1, 2, (0, 0)).assert_violations(&[]);
+    history.leads(2, 2, (0, 0)).assert_violations(&[(RaftInvariant::ElectionSafety, Some(4))]);
 }
 
 #[test]
-fn a_second_vote_in_a_term_is_refused_even_after_a_fall() {
-    let mut told = Told::new(3);
-    told.votes(0, 1, 1).votes(0, 2, 2).votes(0, 2, 2).start(0, 2, (0, 0)).is(&[]);
-    told.votes(0, 1, 2).is(&[(Law::OneVote, Some(4))]);
-    let mut told = Told::new(3);
-    told.votes(0, 1, 1).laws.wiped(NodeId(0));
-    told.votes_as(7, 0, 2, 1).is(&[]);
+fn rejects_double_vote_across_restart() {
+    let mut history = History::new(3);
+    history.votes(0, 1, 1).votes(0, 2, 2).votes(0, 2, 2).start(0, 2, (0, 0)).assert_violations(&[]);
+    history.votes(0, 1, 2).assert_violations(&[(RaftInvariant::OneVote, Some(4))]);
+    let mut history = History::new(3);
+    history.votes(0, 1, 1).checker.on_wiped(NodeId(0));
+    history.votes_as(7, 0, 2, 1).assert_violations(&[]);
     // The old replica id has already voted, despite the disk loss.
-    let lost = Note::DiskLost { replica: ReplicaId(8), last: EntryId::default() };
-    told.note(0, &lost).votes_as(7, 0, 2, 1).votes_as(8, 0, 1, 1).is(&[]);
-    told.votes(0, 2, 1).is(&[(Law::OneVote, Some(3))]);
+    let lost = RaftEvent::DiskLost { replica: ReplicaId(8), last: EntryId::default() };
+    history.note(0, &lost).votes_as(7, 0, 2, 1).votes_as(8, 0, 1, 1).assert_violations(&[]);
+    history.votes(0, 2, 1).assert_violations(&[(RaftInvariant::OneVote, Some(3))]);
 }
 
 #[test]
-fn a_leader_that_takes_something_back_is_refused() {
-    let mut told = Told::new(3);
-    told.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 1), (1, 2)]).appends(0, 2, &[(1, 3)]).is(&[]);
-    told.cuts(0, 2).is(&[(Law::LeaderAppends, None)]);
-    let mut told = Told::new(3);
-    told.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 1)]).became(0, Role::Follower, 2, (1, 1));
-    told.cuts(0, 0).is(&[]);
-    let mut told = Told::new(3);
-    told.leads(0, 1, (0, 0)).installs(0, (4, 1)).is(&[(Law::LeaderAppends, None)]);
+fn rejects_leader_truncation() {
+    let mut history = History::new(3);
+    history
+        .leads(0, 1, (0, 0))
+        .appends(0, 0, &[(1, 1), (1, 2)])
+        .appends(0, 2, &[(1, 3)])
+        .assert_violations(&[]);
+    history.truncates(0, 2).assert_violations(&[(RaftInvariant::LeaderAppendOnly, None)]);
+    let mut history = History::new(3);
+    history.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 1)]).became(0, Role::Follower, 2, (1, 1));
+    history.truncates(0, 0).assert_violations(&[]);
+    let mut history = History::new(3);
+    history
+        .leads(0, 1, (0, 0))
+        .installs(0, (4, 1))
+        .assert_violations(&[(RaftInvariant::LeaderAppendOnly, None)]);
 }
 
 #[test]
-fn different_entries_with_the_same_mark_are_refused() {
-    let mut told = Told::new(3);
-    told.appends(0, 0, &[(1, 7), (1, 8)]).appends(1, 0, &[(1, 7)]).appends(1, 1, &[(1, 8)]).is(&[]);
-    told.appends(2, 0, &[(1, 9)]).is(&[(Law::LogMatching, Some(3))]);
+fn rejects_different_entries_with_same_id() {
+    let mut history = History::new(3);
+    history
+        .appends(0, 0, &[(1, 7), (1, 8)])
+        .appends(1, 0, &[(1, 7)])
+        .appends(1, 1, &[(1, 8)])
+        .assert_violations(&[]);
+    history.appends(2, 0, &[(1, 9)]).assert_violations(&[(RaftInvariant::LogMatching, Some(3))]);
 }
 
 #[test]
-fn the_same_entry_behind_different_ones_is_refused() {
-    let mut told = Told::new(3);
-    told.appends(0, 0, &[(1, 7), (3, 8)]).appends(1, 0, &[(2, 7)]).is(&[]);
-    told.appends(1, 1, &[(3, 8)]).is(&[(Law::LogMatching, Some(3))]);
+fn rejects_different_predecessors() {
+    let mut history = History::new(3);
+    history.appends(0, 0, &[(1, 7), (3, 8)]).appends(1, 0, &[(2, 7)]).assert_violations(&[]);
+    history.appends(1, 1, &[(3, 8)]).assert_violations(&[(RaftInvariant::LogMatching, Some(3))]);
 }
 
 #[test]
-fn a_hole_in_a_log_is_refused() {
-    let mut told = Told::new(1);
-    told.appends(0, 0, &[(1, 7)]).is(&[]);
-    told.appends(0, 3, &[(1, 8)]).is(&[(Law::LogMatching, None)]);
+fn rejects_log_gap() {
+    let mut history = History::new(1);
+    history.appends(0, 0, &[(1, 7)]).assert_violations(&[]);
+    history.appends(0, 3, &[(1, 8)]).assert_violations(&[(RaftInvariant::LogMatching, None)]);
 }
 
 #[test]
-fn a_leader_without_what_is_committed_is_refused() {
-    let mut told = Told::new(3);
-    told.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8)]).appends(1, 0, &[(1, 7), (1, 8)]);
-    told.commits(0, 2).leads(1, 2, (2, 1)).is(&[]);
-    told.leads(2, 3, (0, 0)).is(&[(Law::LeaderComplete, Some(6))]);
+fn rejects_incomplete_leader() {
+    let mut history = History::new(3);
+    history.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8)]).appends(1, 0, &[(1, 7), (1, 8)]);
+    history.commits(0, 2).leads(1, 2, (2, 1)).assert_violations(&[]);
+    history.leads(2, 3, (0, 0)).assert_violations(&[(RaftInvariant::LeaderCompleteness, Some(6))]);
     // A longer log can still be incomplete.
-    let mut told = Told::new(3);
-    told.leads(0, 2, (0, 0)).appends(0, 0, &[(2, 7)]).commits(0, 1);
-    told.appends(1, 0, &[(1, 3), (1, 4), (1, 5)]).leads(1, 3, (3, 1));
-    told.is(&[(Law::LeaderComplete, Some(5))]);
+    let mut history = History::new(3);
+    history.leads(0, 2, (0, 0)).appends(0, 0, &[(2, 7)]).commits(0, 1);
+    history.appends(1, 0, &[(1, 3), (1, 4), (1, 5)]).leads(1, 3, (3, 1));
+    history.assert_violations(&[(RaftInvariant::LeaderCompleteness, Some(5))]);
 }
 
 #[test]
-fn a_leader_of_an_old_term_may_lack_what_came_after_it() {
-    let mut told = Told::new(3);
-    told.leads(0, 2, (0, 0)).appends(0, 0, &[(2, 7)]).appends(1, 0, &[(2, 7)]).commits(0, 1);
-    told.leads(2, 1, (0, 0)).is(&[]);
+fn stale_leader_may_lack_later_commits() {
+    let mut history = History::new(3);
+    history.leads(0, 2, (0, 0)).appends(0, 0, &[(2, 7)]).appends(1, 0, &[(2, 7)]).commits(0, 1);
+    history.leads(2, 1, (0, 0)).assert_violations(&[]);
 }
 
 #[test]
-fn another_entry_at_a_committed_place_is_refused() {
-    let mut told = Told::new(3);
-    told.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 2).appends(1, 0, &[(1, 7), (2, 8)]);
-    told.commits(1, 1).is(&[]);
-    told.commits(1, 2).is(&[(Law::SameState, Some(4))]);
-    let mut told = Told::new(1);
-    told.commits(0, 1).is(&[(Law::SameState, None)]);
+fn rejects_conflicting_commit() {
+    let mut history = History::new(3);
+    history.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 2).appends(1, 0, &[(1, 7), (2, 8)]);
+    history.commits(1, 1).assert_violations(&[]);
+    history.commits(1, 2).assert_violations(&[(RaftInvariant::StateMachineSafety, Some(4))]);
+    let mut history = History::new(1);
+    history.commits(0, 1).assert_violations(&[(RaftInvariant::StateMachineSafety, None)]);
 }
 
 #[test]
-fn what_is_committed_may_not_be_cut_off() {
-    let mut told = Told::new(2);
-    told.appends(0, 0, &[(1, 7), (1, 8), (1, 9)]).commits(0, 2).cuts(0, 2).is(&[]);
-    told.cuts(0, 1).is(&[(Law::CommittedStays, Some(3))]);
-    let mut told = Told::new(2);
-    told.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 2).installs(0, (1, 1));
-    told.is(&[(Law::CommittedStays, Some(3))]);
+fn rejects_truncating_committed_entries() {
+    let mut history = History::new(2);
+    history
+        .appends(0, 0, &[(1, 7), (1, 8), (1, 9)])
+        .commits(0, 2)
+        .truncates(0, 2)
+        .assert_violations(&[]);
+    history.truncates(0, 1).assert_violations(&[(RaftInvariant::CommitStability, Some(3))]);
+    let mut history = History::new(2);
+    history.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 2).installs(0, (1, 1));
+    history.assert_violations(&[(RaftInvariant::CommitStability, Some(3))]);
 }
 
 #[test]
-fn a_node_that_runs_may_not_go_back() {
-    let mut told = Told::new(1);
-    told.became(0, Role::Follower, 4, (0, 0)).start(0, 3, (0, 0)).is(&[]);
-    told.became(0, Role::Follower, 2, (0, 0)).is(&[(Law::NoWayBack, None)]);
-    let mut told = Told::new(1);
-    told.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 2).start(0, 1, (2, 1)).commits(0, 1).is(&[]);
-    told.commits(0, 2).commits(0, 1).is(&[(Law::NoWayBack, Some(5))]);
+fn rejects_term_or_commit_regression() {
+    let mut history = History::new(1);
+    history.became(0, Role::Follower, 4, (0, 0)).start(0, 3, (0, 0)).assert_violations(&[]);
+    history
+        .became(0, Role::Follower, 2, (0, 0))
+        .assert_violations(&[(RaftInvariant::Monotonicity, None)]);
+    let mut history = History::new(1);
+    history
+        .appends(0, 0, &[(1, 7), (1, 8)])
+        .commits(0, 2)
+        .start(0, 1, (2, 1))
+        .commits(0, 1)
+        .assert_violations(&[]);
+    history
+        .commits(0, 2)
+        .commits(0, 1)
+        .assert_violations(&[(RaftInvariant::Monotonicity, Some(5))]);
 }
 
 #[test]
-fn a_node_that_comes_back_has_the_log_that_it_says() {
-    let mut told = Told::new(2);
-    told.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 1).appends(1, 0, &[(1, 7), (1, 8)]);
+fn reconstructs_log_after_restart() {
+    let mut history = History::new(2);
+    history.appends(0, 0, &[(1, 7), (1, 8)]).commits(0, 1).appends(1, 0, &[(1, 7), (1, 8)]);
     // The overwrite was not durable, so the restart restores the old suffix.
-    told.cuts(1, 1).appends(1, 1, &[(2, 9)]).start(1, 2, (2, 1)).commits(1, 2).is(&[]);
-    told.commits(0, 2).is(&[]);
-    assert_eq!(told.laws.sometimes().restarts, 1);
-    assert_eq!(told.laws.sometimes().commits, 2);
+    history
+        .truncates(1, 1)
+        .appends(1, 1, &[(2, 9)])
+        .start(1, 2, (2, 1))
+        .commits(1, 2)
+        .assert_violations(&[]);
+    history.commits(0, 2).assert_violations(&[]);
+    assert_eq!(history.checker.coverage().restarts, 1);
+    assert_eq!(history.checker.coverage().commits, 2);
 }
 
 #[test]
-fn a_snapshot_stands_for_the_log_before_it() {
-    let mut told = Told::new(3);
-    told.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8), (1, 9)]).commits(0, 3);
-    told.installs(1, (2, 1)).commits(1, 2).appends(1, 2, &[(1, 9)]).commits(1, 3).is(&[]);
-    told.leads(1, 2, (3, 1)).is(&[]);
-    told.installs(2, (2, 2)).commits(2, 2).is(&[(Law::SameState, Some(5))]);
+fn snapshot_covers_log_prefix() {
+    let mut history = History::new(3);
+    history.leads(0, 1, (0, 0)).appends(0, 0, &[(1, 7), (1, 8), (1, 9)]).commits(0, 3);
+    history
+        .installs(1, (2, 1))
+        .commits(1, 2)
+        .appends(1, 2, &[(1, 9)])
+        .commits(1, 3)
+        .assert_violations(&[]);
+    history.leads(1, 2, (3, 1)).assert_violations(&[]);
+    history
+        .installs(2, (2, 2))
+        .commits(2, 2)
+        .assert_violations(&[(RaftInvariant::StateMachineSafety, Some(5))]);
 }
 
 #[test]
-fn everything_that_makes_it_interesting_is_counted() {
-    let mut told = Told::new(2);
-    let members = Rc::new(Membership::of([NodeId(0)]).enter(&[], true).expect("it has a voter"));
-    let mark = EntryId::new(Index(1), Term(1));
-    told.became(0, Role::PreCandidate, 0, (0, 0)).became(0, Role::Candidate, 1, (0, 0));
-    told.votes(0, 0, 1).votes(1, 0, 1).leads(0, 1, (0, 0)).appends(0, 0, &[(1, 7)]).commits(0, 1);
-    told.note(0, &Note::Members { index: Index(1), members }).cuts(1, 0);
-    told.note(0, &Note::Compacted { mark, bytes: 3 }).note(0, &Note::QuorumLost { term: Term(1) });
-    told.note(0, &Note::SnapshotSent { to: NodeId(1), mark, bytes: 3 }).installs(1, (1, 1));
-    told.note(0, &Note::Transferring { to: NodeId(1) }).note(0, &Note::TransferEnded).is(&[]);
-    let expected = Sometimes {
+fn counts_coverage() {
+    let mut history = History::new(2);
+    let members = Rc::new(
+        Membership::from_voters([NodeId(0)]).enter_joint(&[], true).expect("it has a voter"),
+    );
+    let entry_id = EntryId::new(Index(1), Term(1));
+    history.became(0, Role::PreCandidate, 0, (0, 0)).became(0, Role::Candidate, 1, (0, 0));
+    history
+        .votes(0, 0, 1)
+        .votes(1, 0, 1)
+        .leads(0, 1, (0, 0))
+        .appends(0, 0, &[(1, 7)])
+        .commits(0, 1);
+    history.note(0, &RaftEvent::Members { index: Index(1), members }).truncates(1, 0);
+    history
+        .note(0, &RaftEvent::Compacted { last_included: entry_id, bytes: 3 })
+        .note(0, &RaftEvent::QuorumLost { term: Term(1) });
+    history
+        .note(0, &RaftEvent::SnapshotSent { to: NodeId(1), last_included: entry_id, bytes: 3 })
+        .installs(1, (1, 1));
+    history
+        .note(0, &RaftEvent::Transferring { to: NodeId(1) })
+        .note(0, &RaftEvent::TransferAborted)
+        .assert_violations(&[]);
+    let expected = RaftCoverage {
         leaders: 1,
         candidates: 1,
         pre_candidates: 1,
@@ -243,32 +297,43 @@ fn everything_that_makes_it_interesting_is_counted() {
         snapshots_sent: 1,
         installs: 1,
         memberships: 1,
-        joint: 1,
+        joint_memberships: 1,
         transfers: 1,
         restarts: 0,
-        shared: 0,
-        heirs: 0,
-        agreed: 0,
-        stored: 0,
-        compared: 0,
+        replicated_entries: 0,
+        leaders_after_commit: 0,
+        repeated_commits: 0,
+        durability_checks: 0,
+        state_comparisons: 0,
         disks_lost: 0,
-        forgot: 0,
+        losses_detected: 0,
     };
-    assert_eq!(told.laws.sometimes(), expected);
+    assert_eq!(history.checker.coverage(), expected);
 }
 
 #[test]
-fn a_flood_of_violations_and_numbers_without_sense_are_borne() {
-    let mut told = Told::new(1);
+fn tolerates_many_violations_and_extreme_indexes() {
+    let mut history = History::new(1);
     for _ in 0..100 {
-        told.commits(0, 9).commits(0, 1);
+        history.commits(0, 9).commits(0, 1);
     }
     // The cap is per invariant, so one cannot hide another.
-    let laws = [Law::SameState, Law::NoWayBack];
-    let of = |law| told.laws.violations().iter().filter(|kept| kept.law == law).count();
-    assert_eq!(laws.map(of), [VIOLATIONS_MAX; 2]);
-    assert!(told.laws.count() > VIOLATIONS_MAX as u32);
-    told.commits(u32::MAX, u64::MAX).cuts(0, u64::MAX).appends(0, u64::MAX - 1, &[(1, 1), (2, 2)]);
-    told.installs(0, (u64::MAX, u32::MAX)).start(0, u32::MAX, (u64::MAX, u32::MAX));
-    told.appends(0, 0, &[(1, 1)]).commits(0, u64::MAX);
+    let invariants = [RaftInvariant::StateMachineSafety, RaftInvariant::Monotonicity];
+    let of = |invariant| {
+        history
+            .checker
+            .violations()
+            .iter()
+            .filter(|violation| violation.invariant == invariant)
+            .count()
+    };
+    assert_eq!(invariants.map(of), [MAX_VIOLATIONS; 2]);
+    assert!(history.checker.violation_count() > MAX_VIOLATIONS as u32);
+    history.commits(u32::MAX, u64::MAX).truncates(0, u64::MAX).appends(
+        0,
+        u64::MAX - 1,
+        &[(1, 1), (2, 2)],
+    );
+    history.installs(0, (u64::MAX, u32::MAX)).start(0, u32::MAX, (u64::MAX, u32::MAX));
+    history.appends(0, 0, &[(1, 1)]).commits(0, u64::MAX);
 }

@@ -1,17 +1,17 @@
 //! Role transitions.
 
-use super::{LeaderState, Node, NodeTurn, Role};
+use super::{LeaderState, Node, NodeContext, Role};
 use crate::entry::Payload;
 use crate::entry_id::Term;
-use crate::message::{Note, Timer};
-use shardlab_base::{NodeId, Span};
+use crate::message::{RaftEvent, Timer};
+use shardlab_base::{Duration, NodeId};
 
 impl<P: Payload> Node<P> {
-    pub(crate) fn wait_again(&mut self, turn: &mut NodeTurn<'_, P>) {
-        let (low, high) = self.config.election;
-        let span = Span(turn.rng.between(low.0, high.0));
-        self.waits = (turn.now, span);
-        turn.arm(Timer::Election, span);
+    pub(crate) fn reset_election_timer(&mut self, ctx: &mut NodeContext<'_, P>) {
+        let (low, high) = self.config.election_timeout;
+        let timeout = Duration(ctx.rng.between(low.0, high.0));
+        self.election_timer = (ctx.now, timeout);
+        ctx.set_timer(Timer::Election, timeout);
     }
 
     #[cold]
@@ -19,30 +19,30 @@ impl<P: Payload> Node<P> {
         &mut self,
         term: Term,
         leader: Option<NodeId>,
-        turn: &mut NodeTurn<'_, P>,
+        ctx: &mut NodeContext<'_, P>,
     ) {
-        let led = self.role == Role::Leader;
+        let was_leader = self.role == Role::Leader;
         let changed = self.role != Role::Follower || term != self.term;
         if term != self.term {
             self.term = term;
             self.vote = None;
-            self.bind();
-            self.fresh = None;
+            self.mark_hard_state_dirty();
+            self.safe_time = None;
             // The previous leader will not finish its snapshot transfer.
-            self.incoming = None;
+            self.incoming_snapshot = None;
         }
         self.role = Role::Follower;
         self.votes.clear();
-        self.disk.candidacy = None;
+        self.write_state.self_vote_seq = None;
         self.set_leader(leader);
-        if led {
-            self.end_reign(turn);
+        if was_leader {
+            self.clear_leader_state(ctx);
         }
         if changed {
-            turn.note(Note::Became { role: self.role, term, last: self.log.last() });
+            ctx.trace(RaftEvent::RoleChanged { role: self.role, term, last: self.log.last() });
         }
-        if led {
-            self.wait_again(turn);
+        if was_leader {
+            self.reset_election_timer(ctx);
         }
     }
 
@@ -50,29 +50,29 @@ impl<P: Payload> Node<P> {
         if self.leader != leader {
             self.leader = leader;
             // The previous leader will not answer forwarded reads.
-            self.reading.forget_asked();
+            self.reads.fail_forwarded();
         }
     }
 
-    pub(super) fn end_reign(&mut self, turn: &mut NodeTurn<'_, P>) {
-        let stored = self.leading.stored;
-        self.leading = LeaderState { stored, ..LeaderState::default() };
-        self.reading.forget_waiting();
-        turn.disarm(Timer::Heartbeat);
-        turn.disarm(Timer::Quorum);
-        turn.disarm(Timer::Transfer);
+    pub(super) fn clear_leader_state(&mut self, ctx: &mut NodeContext<'_, P>) {
+        let durable_index = self.leader_state.durable_index;
+        self.leader_state = LeaderState { durable_index, ..LeaderState::default() };
+        self.reads.fail_pending();
+        ctx.cancel_timer(Timer::Heartbeat);
+        ctx.cancel_timer(Timer::CheckQuorum);
+        ctx.cancel_timer(Timer::Transfer);
     }
 
-    pub(super) fn follow(&mut self, leader: NodeId, turn: &mut NodeTurn<'_, P>) {
+    pub(super) fn on_leader_contact(&mut self, leader: NodeId, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
             // Only a planted bug allows two leaders in a term. Step down; the checker reports the
             // violation.
-            self.become_follower(self.term, Some(leader), turn);
+            self.become_follower(self.term, Some(leader), ctx);
         } else if self.role != Role::Follower {
-            self.become_follower(self.term, Some(leader), turn);
+            self.become_follower(self.term, Some(leader), ctx);
         }
         self.set_leader(Some(leader));
-        self.heard_at = Some(turn.now);
-        self.waits.0 = turn.now;
+        self.last_leader_contact = Some(ctx.now);
+        self.election_timer.0 = ctx.now;
     }
 }

@@ -1,12 +1,12 @@
 //! Raft tests. Most script single messages through `net`; `world` uses the simulator.
 
+mod data_loss;
 mod election;
 mod flow;
 mod log;
-mod lost;
 mod members;
 pub(crate) mod net;
-mod question;
+mod pre_vote;
 mod read;
 mod snapshot;
 mod transfer;
@@ -29,6 +29,6 @@ impl Payload for Numbers {
         4 * state.len() as u64
     }
     fn state_digest(state: &Vec<u32>) -> u64 {
-        shardlab_base::hash::Fold::of(state)
+        shardlab_base::hash::StableHasher::of(state)
     }
 }

@@ -3,80 +3,85 @@
 mod cluster;
 mod replica;
 
-use cluster::{Day, Outcome};
+use cluster::{Outcome, SwarmRun};
 use shardlab_raft::Bug;
 use shardlab_raft::bug::Bugs;
 use shardlab_test_scale as scale;
 
-const FAULTS: u32 = 60;
+const FAULTS_PER_RUN: u32 = 60;
 
-type Count = fn(&Outcome) -> u32;
+type Counter = fn(&Outcome) -> u32;
 
 #[test]
-fn the_laws_hold_on_bad_days_and_the_cluster_goes_on_after_them() {
+fn safe_and_live_under_random_faults() {
     // Runs are cheap, and the rarest faults need this many seeds to occur.
     let seeds = scale::seeds(100, 0..=199);
-    let days = scale::par_map(&seeds, |&seed| (seed, Day::new(seed, Bugs::default()).play(FAULTS)));
-    let bad: Vec<_> = days.iter().filter(|(_, day)| !day.broken.is_empty()).collect();
-    let told: Vec<String> =
-        bad.iter().take(5).map(|(seed, day)| format!("seed {seed}: {:#?}", day.broken)).collect();
-    assert!(bad.is_empty(), "{} of {} days:\n{}", bad.len(), days.len(), told.join("\n"));
+    let runs = scale::par_map(&seeds, |&seed| {
+        (seed, SwarmRun::new(seed, Bugs::default()).play(FAULTS_PER_RUN))
+    });
+    let failed: Vec<_> = runs.iter().filter(|(_, run)| !run.violations.is_empty()).collect();
+    let reports: Vec<String> = failed
+        .iter()
+        .take(5)
+        .map(|(seed, run)| format!("seed {seed}: {:#?}", run.violations))
+        .collect();
+    assert!(failed.is_empty(), "{} of {} days:\n{}", failed.len(), runs.len(), reports.join("\n"));
     if scale::is_replay() {
         return;
     }
     // Every coverage counter must be hit in some run.
-    let most = |count: Count| days.iter().map(|(_, day)| count(day)).sum::<u32>();
-    let beyond = days.iter().filter(|(_, day)| day.beyond).count();
-    println!("more disks lost than can be borne: {beyond} days");
-    assert!(beyond * 2 < days.len(), "{beyond} days prove no progress");
-    let seen: [(&str, Count); 29] = [
-        ("leaders", |day| day.sometimes.leaders),
-        ("leaders fell", |day| day.sometimes.leaders.saturating_sub(1)),
-        ("candidates", |day| day.sometimes.candidates),
-        ("pre-candidates", |day| day.sometimes.pre_candidates),
-        ("votes", |day| day.sometimes.votes),
-        ("quorums lost", |day| day.sometimes.quorums_lost),
-        ("appends", |day| day.sometimes.appends),
-        ("logs cut off", |day| day.sometimes.truncations),
-        ("commits", |day| day.sometimes.commits as u32),
-        ("compactions", |day| day.sometimes.compactions),
-        ("snapshots sent", |day| day.sometimes.snapshots_sent),
-        ("snapshots installed", |day| day.sometimes.installs),
-        ("memberships", |day| day.sometimes.memberships),
-        ("joint memberships", |day| day.sometimes.joint),
-        ("transfers", |day| day.sometimes.transfers),
-        ("restarts", |day| day.sometimes.restarts),
-        ("reads", |day| day.reads),
-        ("reads on followers", |day| day.follower_reads),
-        ("torn writes", |day| day.torn),
-        ("disks full", |day| day.full),
-        ("disks emptied", |day| day.wiped),
-        ("disks damaged", |day| day.corrupted),
-        ("nodes that found a loss", |day| day.sometimes.disks_lost),
-        ("losses that leaders learned of", |day| day.sometimes.forgot),
-        ("leaders cut off while a follower stood", |day| day.isolated),
-        ("snapshots broken off", |day| day.broken_off),
-        ("late doubles of a piece", |day| day.late_pieces),
-        ("starts in the middle of which the power went", |day| day.fell_again),
-        ("nodes that stayed away", |day| day.away),
+    let total = |count: Counter| runs.iter().map(|(_, run)| count(run)).sum::<u32>();
+    let quorum_lost = runs.iter().filter(|(_, run)| run.quorum_lost).count();
+    println!("more disks lost than can be borne: {quorum_lost} days");
+    assert!(quorum_lost * 2 < runs.len(), "{quorum_lost} days prove no progress");
+    let counters: [(&str, Counter); 29] = [
+        ("leaders", |run| run.coverage.leaders),
+        ("leaders fell", |run| run.coverage.leaders.saturating_sub(1)),
+        ("candidates", |run| run.coverage.candidates),
+        ("pre-candidates", |run| run.coverage.pre_candidates),
+        ("votes", |run| run.coverage.votes),
+        ("quorums lost", |run| run.coverage.quorums_lost),
+        ("appends", |run| run.coverage.appends),
+        ("logs cut off", |run| run.coverage.truncations),
+        ("commits", |run| run.coverage.commits as u32),
+        ("compactions", |run| run.coverage.compactions),
+        ("snapshots sent", |run| run.coverage.snapshots_sent),
+        ("snapshots installed", |run| run.coverage.installs),
+        ("memberships", |run| run.coverage.memberships),
+        ("joint memberships", |run| run.coverage.joint_memberships),
+        ("transfers", |run| run.coverage.transfers),
+        ("restarts", |run| run.coverage.restarts),
+        ("reads", |run| run.reads),
+        ("reads on followers", |run| run.follower_reads),
+        ("torn writes", |run| run.torn),
+        ("disks full", |run| run.full),
+        ("disks emptied", |run| run.wiped),
+        ("disks damaged", |run| run.corrupted),
+        ("nodes that found a loss", |run| run.coverage.disks_lost),
+        ("losses that leaders learned of", |run| run.coverage.losses_detected),
+        ("leaders cut off while a follower stood", |run| run.isolated),
+        ("snapshots broken off", |run| run.interrupted_snapshots),
+        ("late doubles of a piece", |run| run.late_chunks),
+        ("starts in the middle of which the power went", |run| run.recovery_crashes),
+        ("nodes that stayed away", |run| run.down),
     ];
-    for (name, count) in seen {
-        println!("{name}: {}", most(count));
-        assert!(most(count) > 0, "{name}: never seen, so nothing is proved about them");
+    for (name, count) in counters {
+        println!("{name}: {}", total(count));
+        assert!(total(count) > 0, "{name}: never seen, so nothing is proved about them");
     }
 }
 
 #[test]
-fn the_same_day_is_the_same_run() {
+fn runs_are_deterministic() {
     for seed in scale::seeds(2, 0..=4) {
-        let one = Day::new(seed, Bugs::default()).play(FAULTS);
-        let two = Day::new(seed, Bugs::default()).play(FAULTS);
+        let one = SwarmRun::new(seed, Bugs::default()).play(FAULTS_PER_RUN);
+        let two = SwarmRun::new(seed, Bugs::default()).play(FAULTS_PER_RUN);
         assert_eq!((one.hash, one.events), (two.hash, two.events), "seed {seed}");
     }
 }
 
 /// Bugs that random search finds quickly. See `invariants::planted_bugs` for scripted cases.
-const FOUND_SOON: [Bug; 8] = [
+const SHALLOW_BUGS: [Bug; 8] = [
     Bug::VoteBlindly,
     Bug::AckUnsynced,
     Bug::EarlyRead,
@@ -89,15 +94,18 @@ const FOUND_SOON: [Bug; 8] = [
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that the Raft lab pins"]
-fn mistakes_are_found_on_days_that_are_good_without_them() {
-    for bug in FOUND_SOON {
+fn random_faults_find_planted_bugs() {
+    for bug in SHALLOW_BUGS {
         let mut seeds = 0..1_000;
         let found = seeds.find(|seed| {
-            !Day::new(*seed, Bugs::default().with(bug)).play(FAULTS).broken.is_empty()
+            !SwarmRun::new(*seed, Bugs::default().with(bug))
+                .play(FAULTS_PER_RUN)
+                .violations
+                .is_empty()
         });
         let seed = found.unwrap_or_else(|| panic!("{bug:?} is not found in a thousand days"));
         println!("{bug:?}: day {seed}");
-        let without = Day::new(seed, Bugs::default()).play(FAULTS);
-        assert!(without.broken.is_empty(), "seed {seed}: {:#?}", without.broken);
+        let without = SwarmRun::new(seed, Bugs::default()).play(FAULTS_PER_RUN);
+        assert!(without.violations.is_empty(), "seed {seed}: {:#?}", without.violations);
     }
 }

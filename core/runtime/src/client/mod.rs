@@ -4,39 +4,39 @@
 //! its wire protocol as a `Router`. All clients emit the same events, so histories and metrics are
 //! comparable across stores.
 
-pub mod absence;
-mod belief;
-pub mod law;
+pub mod display;
+pub mod invariants;
+pub mod keywords;
 mod machine;
-pub mod measure;
+pub mod metrics;
 mod op;
 pub mod pattern;
-pub mod reach;
+pub mod pending_deletes;
+pub mod router;
 pub mod scan;
-pub mod tell;
-pub mod words;
+mod value_cache;
 pub mod workload;
 
-pub use belief::Belief;
-pub use machine::{Client, Operation};
-pub use op::{Op, TEXT_MAX};
-pub use reach::{Alarm, Config, Heard, Reach, Wish};
-pub use scan::{Rows, Scan};
+pub use machine::{Client, InFlightOp};
+pub use op::{MAX_APPEND_BYTES, Op};
+pub use router::{ClientCommand, ClientTimer, Config, ResponseAction, Router};
+pub use scan::{ScanCursor, ScanRows};
+pub use value_cache::ValueCache;
 
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
-use shardlab_base::Span;
+use shardlab_base::Duration;
 use shardlab_base::hash::tagged;
 use shardlab_storage::{Item, Key, Value};
 
 /// A client's trace event. `op` is the client-local operation ID.
 #[derive(Clone, Debug)]
-pub enum Note {
+pub enum ClientEvent {
     /// Boxed to keep all trace events small.
-    Asked(Box<Asked>),
-    Answered {
+    Invoked(Box<Invocation>),
+    Completed {
         op: u32,
         outcome: Outcome,
     },
@@ -48,64 +48,64 @@ pub enum Note {
     },
     /// The operation never started: the queue was full, its deadline passed in the queue, or the
     /// router failed it fast.
-    NotBegun {
-        verb: Verb,
+    Rejected {
+        verb: OpKind,
         key: Key,
     },
 }
 
-tagged!(Note {
-    0 Asked(a),
-    1 Answered { op, outcome },
+tagged!(ClientEvent {
+    0 Invoked(a),
+    1 Completed { op, outcome },
     2 Redirected { op },
     3 Retried { op },
-    4 NotBegun { verb, key },
+    4 Rejected { verb, key },
 });
 
 #[derive(Clone, Debug)]
-pub struct Asked {
+pub struct Invocation {
     /// Client-local operation ID.
     pub op: u32,
-    pub verb: Verb,
+    pub verb: OpKind,
     pub key: Key,
     pub value: Option<Value>,
     /// Expected value of a compare-and-swap; a tombstone if the key must be absent.
     pub expected: Option<Value>,
-    pub waited: Span,
+    pub queue_time: Duration,
     /// Reads at a past timestamp, and so may miss newer writes. Not hashed: the request message
     /// already covers it.
-    pub is_of_past: bool,
+    pub is_historical: bool,
 }
 
-impl Hash for Asked {
+impl Hash for Invocation {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { op, verb, key, value, expected, waited, is_of_past: _ } = self;
+        let Self { op, verb, key, value, expected, queue_time, is_historical: _ } = self;
         (op, verb, key, value, expected).hash(state);
         // Zero is skipped to keep existing trace hashes stable.
-        if *waited > Span::ZERO {
-            waited.hash(state);
+        if *queue_time > Duration::ZERO {
+            queue_time.hash(state);
         }
     }
 }
 
 /// A trace event of either the shared client or a lab.
 #[derive(Clone, Debug)]
-pub enum Noted<N> {
-    Client(Note),
-    Own(N),
+pub enum NodeEvent<N> {
+    Client(ClientEvent),
+    Lab(N),
 }
 
-impl<N> From<N> for Noted<N> {
-    fn from(note: N) -> Self {
-        Self::Own(note)
+impl<N> From<N> for NodeEvent<N> {
+    fn from(event: N) -> Self {
+        Self::Lab(event)
     }
 }
 
-impl<N: Hash> Hash for Noted<N> {
+impl<N: Hash> Hash for NodeEvent<N> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
-            Self::Client(note) => note.hash(state),
-            Self::Own(note) => note.hash(state),
+            Self::Client(event) => event.hash(state),
+            Self::Lab(event) => event.hash(state),
         }
     }
 }
@@ -114,13 +114,13 @@ impl<N: Hash> Hash for Noted<N> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
     /// The request was received; its effects appear in the trace.
-    Noted,
-    Ended(Outcome),
+    Accepted,
+    Completed(Outcome),
 }
 
 tagged!(Reply {
-    0 Noted,
-    1 Ended(a),
+    0 Accepted,
+    1 Completed(a),
 });
 
 /// The result of an operation, as observed by its client.
@@ -131,13 +131,13 @@ pub enum Outcome {
     /// A write is acknowledged, as this version.
     Written(Rc<Item>),
     /// A compare-and-swap found this value and wrote nothing.
-    Differs(Value),
+    CasMismatch(Value),
     /// Definitely not applied.
     Refused,
     /// Timed out: a write may have taken effect, or may still do so.
     Unknown,
     /// The result of a scan.
-    Rows(Rc<Rows>),
+    Rows(Rc<ScanRows>),
     /// Acknowledged as part of a transaction; no version is assigned yet.
     Committed,
     /// Aborted with its transaction.
@@ -148,7 +148,7 @@ tagged!(Outcome {
     0 Found(a),
     1 Absent,
     2 Written(a),
-    3 Differs(a),
+    3 CasMismatch(a),
     4 Refused,
     5 Unknown,
     6 Rows(a),
@@ -159,8 +159,8 @@ tagged!(Outcome {
 impl Outcome {
     /// Whether the outcome counts against availability. A refused write does not.
     #[must_use]
-    pub fn fails(&self, verb: Verb) -> bool {
-        matches!(self, Self::Unknown | Self::RolledBack) || *self == Self::Refused && verb.reads()
+    pub fn is_failure(&self, verb: OpKind) -> bool {
+        matches!(self, Self::Unknown | Self::RolledBack) || *self == Self::Refused && verb.is_read()
     }
 
     /// Size on the wire.
@@ -169,7 +169,7 @@ impl Outcome {
         match self {
             Self::Found(item) => item.bytes(),
             Self::Rows(rows) => rows.bytes(),
-            Self::Differs(value) => value.bytes(),
+            Self::CasMismatch(value) => value.bytes(),
             Self::Written(_)
             | Self::Absent
             | Self::Refused
@@ -181,7 +181,7 @@ impl Outcome {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum Verb {
+pub enum OpKind {
     Get,
     Put,
     Delete,
@@ -192,7 +192,7 @@ pub enum Verb {
     Scan(u16),
 }
 
-tagged!(Verb {
+tagged!(OpKind {
     0 Get,
     1 Put,
     2 Delete,
@@ -201,19 +201,19 @@ tagged!(Verb {
     5 Scan(a),
 });
 
-impl Verb {
+impl OpKind {
     #[must_use]
-    pub fn reads(self) -> bool {
+    pub fn is_read(self) -> bool {
         matches!(self, Self::Get | Self::Scan(_))
     }
 
     #[must_use]
-    pub fn keys(self) -> u64 {
+    pub fn key_count(self) -> u64 {
         if let Self::Scan(count) = self { count.into() } else { 1 }
     }
 
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn keyword(self) -> &'static str {
         match self {
             Self::Get => "get",
             Self::Put => "put",

@@ -1,16 +1,16 @@
 //! Key-value operations and their semantics.
 
-use super::{Outcome, Verb};
+use super::{OpKind, Outcome};
 use alloc::string::String;
 use serde::{Deserialize, Serialize};
 use shardlab_storage::{Key, Value};
 
 /// Maximum size of a value after an append.
-pub const TEXT_MAX: usize = 100_000;
+pub const MAX_APPEND_BYTES: usize = 100_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Op {
-    pub verb: Verb,
+    pub verb: OpKind,
     pub key: Key,
     pub value: Option<Value>,
     /// Expected value of a compare-and-swap; a tombstone if the key must be absent.
@@ -20,48 +20,50 @@ pub struct Op {
 impl Op {
     #[must_use]
     pub fn get(key: Key) -> Self {
-        Self { verb: Verb::Get, key, value: None, expected: None }
+        Self { verb: OpKind::Get, key, value: None, expected: None }
     }
 
     #[must_use]
     pub fn scan(from: Key, count: u16) -> Self {
-        Self { verb: Verb::Scan(count), ..Self::get(from) }
+        Self { verb: OpKind::Scan(count), ..Self::get(from) }
     }
 
     /// A put, or a delete if `value` is a tombstone.
     #[must_use]
     pub fn put(key: Key, value: Value) -> Self {
-        let verb = if value == Value::Gone { Verb::Delete } else { Verb::Put };
+        let verb = if value == Value::Tombstone { OpKind::Delete } else { OpKind::Put };
         Self { verb, key, value: Some(value), expected: None }
     }
 
     /// The outcome to return if the operation cannot be applied to `current`.
     #[must_use]
-    pub fn hindered(&self, now: Option<&Value>) -> Option<Outcome> {
+    pub fn precondition_failure(&self, current: Option<&Value>) -> Option<Outcome> {
         match self.verb {
-            Verb::Cas => {
-                let wanted = self.expected.as_ref().filter(|value| **value != Value::Gone);
-                (now != wanted).then(|| Outcome::Differs(now.cloned().unwrap_or(Value::Gone)))
+            OpKind::Cas => {
+                let expected = self.expected.as_ref().filter(|value| **value != Value::Tombstone);
+                (current != expected)
+                    .then(|| Outcome::CasMismatch(current.cloned().unwrap_or(Value::Tombstone)))
             }
-            Verb::Append => {
-                let long = now.into_iter().chain(&self.value).map(Value::bytes).sum::<u64>();
-                (long > TEXT_MAX as u64).then_some(Outcome::Refused)
+            OpKind::Append => {
+                let total_bytes =
+                    current.into_iter().chain(&self.value).map(Value::bytes).sum::<u64>();
+                (total_bytes > MAX_APPEND_BYTES as u64).then_some(Outcome::Refused)
             }
-            Verb::Get | Verb::Scan(_) | Verb::Put | Verb::Delete => None,
+            OpKind::Get | OpKind::Scan(_) | OpKind::Put | OpKind::Delete => None,
         }
     }
 
     /// The key's value after the operation; `None` for a read.
     #[must_use]
-    pub fn written(&self, now: Option<&Value>) -> Option<Value> {
+    pub fn new_value(&self, current: Option<&Value>) -> Option<Value> {
         Some(match self.verb {
-            Verb::Get | Verb::Scan(_) => return None,
-            Verb::Delete => Value::Gone,
-            Verb::Put | Verb::Cas => self.value.clone().unwrap_or(Value::Gone),
-            Verb::Append => {
-                let mut text = now.map_or_else(String::new, Value::shown);
-                if let Some(more) = &self.value {
-                    text.push_str(&more.shown());
+            OpKind::Get | OpKind::Scan(_) => return None,
+            OpKind::Delete => Value::Tombstone,
+            OpKind::Put | OpKind::Cas => self.value.clone().unwrap_or(Value::Tombstone),
+            OpKind::Append => {
+                let mut text = current.map_or_else(String::new, Value::format);
+                if let Some(suffix) = &self.value {
+                    text.push_str(&suffix.format());
                 }
                 Value::Text(text.into())
             }

@@ -10,11 +10,11 @@ use shardlab_base::fixed::{ONE, exp2};
 use shardlab_base::hash::mix;
 
 #[derive(Clone, Debug)]
-enum Part {
-    Words(String),
+enum Segment {
+    Literal(String),
     /// The key's number, zero-padded to this width.
     Number(usize),
-    Chance,
+    Random,
     Id,
     Time,
     Tenant,
@@ -22,78 +22,80 @@ enum Part {
 }
 
 #[derive(Clone, Debug)]
-pub struct Pattern {
-    parts: Vec<Part>,
+pub struct KeyPattern {
+    parts: Vec<Segment>,
     /// The tenant of each hash bucket, or 0 if the bucket spans several tenants.
-    tenants: Vec<u16>,
+    tenant_table: Vec<u16>,
 }
 
 /// Base-2 logarithm of the number of tenants.
 const DOUBLINGS: u64 = 10;
-const STRETCHES: u64 = 1_024;
-const MANY: u32 = 100_000;
+const BUCKETS_PER_DOUBLING: u64 = 1_024;
+const MIN_KEYS_FOR_TABLE: u32 = 100_000;
 
-impl Pattern {
+impl KeyPattern {
     /// Parses a pattern. `keys` is the expected key count, which decides whether a lookup table
     /// pays off.
     #[must_use]
     pub fn new(text: &str, keys: u32) -> Self {
         let mut parts = Vec::new();
-        let mut words = String::new();
+        let mut literal = String::new();
         let mut rest = text;
-        let mut filled = false;
-        while let Some((before, behind)) = rest.split_once('{') {
-            let Some((word, after)) = behind.split_once('}') else { break };
-            words.push_str(before);
-            let Some(part) = part(word) else {
-                words.push('{');
-                rest = behind;
+        let mut has_placeholder = false;
+        while let Some((before, tail)) = rest.split_once('{') {
+            let Some((name, after)) = tail.split_once('}') else { break };
+            literal.push_str(before);
+            let Some(part) = parse_placeholder(name) else {
+                literal.push('{');
+                rest = tail;
                 continue;
             };
-            if !words.is_empty() {
-                parts.push(Part::Words(core::mem::take(&mut words)));
+            if !literal.is_empty() {
+                parts.push(Segment::Literal(core::mem::take(&mut literal)));
             }
             parts.push(part);
-            filled = true;
+            has_placeholder = true;
             rest = after;
         }
-        words.push_str(rest);
-        if !words.is_empty() {
-            parts.push(Part::Words(words));
+        literal.push_str(rest);
+        if !literal.is_empty() {
+            parts.push(Segment::Literal(literal));
         }
-        if !filled {
-            parts.push(Part::Number(0));
+        if !has_placeholder {
+            parts.push(Segment::Number(0));
         }
-        let several = keys >= MANY && parts.iter().any(|part| matches!(part, Part::Tenant));
-        let first = |stretch: u64| (exp2((stretch * (ONE / STRETCHES)) as i64) >> 32) as u16;
-        let all = if several { 0..DOUBLINGS * STRETCHES + 1 } else { 0..0 };
+        let use_table =
+            keys >= MIN_KEYS_FOR_TABLE && parts.iter().any(|part| matches!(part, Segment::Tenant));
+        let first =
+            |bucket: u64| (exp2((bucket * (ONE / BUCKETS_PER_DOUBLING)) as i64) >> 32) as u16;
+        let all = if use_table { 0..DOUBLINGS * BUCKETS_PER_DOUBLING + 1 } else { 0..0 };
         let firsts: Vec<u16> = all.map(first).collect();
         let same = |pair: &[u16]| if pair[0] == pair[1] { pair[0] } else { 0 };
-        Self { parts, tenants: firsts.windows(2).map(same).collect() }
+        Self { parts, tenant_table: firsts.windows(2).map(same).collect() }
     }
 
     /// Appends the key to `text` as UTF-8.
     pub fn write(&self, number: u64, text: &mut Vec<u8>) {
-        let drawn = mix(number.wrapping_add(0x9e37_79b9_7f4a_7c15));
-        let name = |shift: u32| NAMES[(drawn >> shift & 15) as usize];
+        let hash = mix(number.wrapping_add(0x9e37_79b9_7f4a_7c15));
+        let name = |shift: u32| NAMES[(hash >> shift & 15) as usize];
         for part in &self.parts {
             match part {
-                Part::Words(words) => text.extend_from_slice(words.as_bytes()),
-                Part::Number(width) => write_number(text, number, *width),
-                Part::Chance => write_hex(text, drawn >> 48, 4),
-                Part::Id => write_hex(text, drawn, 16),
-                Part::Time => write_time(text, number),
-                Part::Tenant => {
+                Segment::Literal(literal) => text.extend_from_slice(literal.as_bytes()),
+                Segment::Number(width) => write_number(text, number, *width),
+                Segment::Random => write_hex(text, hash >> 48, 4),
+                Segment::Id => write_hex(text, hash, 16),
+                Segment::Time => write_time(text, number),
+                Segment::Tenant => {
                     text.push(b't');
-                    write_number(text, self.tenant(drawn), 0);
+                    write_number(text, self.tenant(hash), 0);
                 }
-                Part::Email => {
+                Segment::Email => {
                     text.extend_from_slice(name(0).as_bytes());
                     write_number(text, number, 0);
                     text.push(b'.');
                     text.extend_from_slice(name(8).as_bytes());
                     text.push(b'@');
-                    text.extend_from_slice(HOSTS[(drawn >> 16 & 3) as usize].as_bytes());
+                    text.extend_from_slice(HOSTS[(hash >> 16 & 3) as usize].as_bytes());
                 }
             }
         }
@@ -108,9 +110,9 @@ impl Pattern {
     }
 
     /// The k-th tenant's share of keys is roughly proportional to 1/k.
-    fn tenant(&self, drawn: u64) -> u64 {
-        let power = drawn % (DOUBLINGS * ONE);
-        match self.tenants.get((power / (ONE / STRETCHES)) as usize) {
+    fn tenant(&self, hash: u64) -> u64 {
+        let power = hash % (DOUBLINGS * ONE);
+        match self.tenant_table.get((power / (ONE / BUCKETS_PER_DOUBLING)) as usize) {
             Some(tenant) if *tenant > 0 => u64::from(*tenant),
             _ => exp2(power as i64) >> 32,
         }
@@ -119,18 +121,18 @@ impl Pattern {
 
 #[must_use]
 pub fn key_text(pattern: &str, number: u64) -> String {
-    Pattern::new(pattern, 1).text(number)
+    KeyPattern::new(pattern, 1).text(number)
 }
 
-fn part(word: &str) -> Option<Part> {
-    Some(match word {
-        "n" => Part::Number(0),
-        "r" => Part::Chance,
-        "id" => Part::Id,
-        "time" => Part::Time,
-        "tenant" => Part::Tenant,
-        "email" => Part::Email,
-        _ => Part::Number(word.strip_prefix('n')?.parse().ok().filter(|width| *width <= 20)?),
+fn parse_placeholder(name: &str) -> Option<Segment> {
+    Some(match name {
+        "n" => Segment::Number(0),
+        "r" => Segment::Random,
+        "id" => Segment::Id,
+        "time" => Segment::Time,
+        "tenant" => Segment::Tenant,
+        "email" => Segment::Email,
+        _ => Segment::Number(name.strip_prefix('n')?.parse().ok().filter(|width| *width <= 20)?),
     })
 }
 
@@ -147,8 +149,8 @@ fn write_number(text: &mut Vec<u8>, mut number: u64, width: usize) {
 }
 
 fn write_hex(text: &mut Vec<u8>, number: u64, width: u32) {
-    for place in (0..width).rev() {
-        text.push(b"0123456789abcdef"[(number >> (4 * place) & 15) as usize]);
+    for digit in (0..width).rev() {
+        text.push(b"0123456789abcdef"[(number >> (4 * digit) & 15) as usize]);
     }
 }
 
@@ -195,9 +197,9 @@ fn write_time(text: &mut Vec<u8>, number: u64) {
     }
     let parts =
         [(year, 4, b'-'), (month, 2, b'-'), (day % 31 + 1, 2, b'T'), (minute / 60, 2, b':')];
-    for (number, width, behind) in parts {
+    for (number, width, separator) in parts {
         write_number(text, number, width);
-        text.push(behind);
+        text.push(separator);
     }
     write_number(text, minute % 60, 2);
 }
@@ -207,8 +209,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn patterns_fill_in_what_they_name() {
-        for (pattern, number, wanted) in [
+    fn expands_placeholders() {
+        for (pattern, number, expected) in [
             ("user:{n}", 7, "user:7"),
             ("user:", 7, "user:7"),
             ("", 0, "0"),
@@ -223,15 +225,16 @@ mod tests {
             ("{n99}", 3, "{n99}3"),
             ("{r}/{id}", 5, "6303/63033b0ca389c35a"),
         ] {
-            assert_eq!(key_text(pattern, number), wanted);
+            assert_eq!(key_text(pattern, number), expected);
         }
         assert!(key_text("{time}", u64::MAX).starts_with("9999-"));
         assert!(key_text("{email}", 5).contains('@'));
     }
 
     #[test]
-    fn tenants_are_of_very_different_sizes_and_the_same_however_many_keys_are_made() {
-        let (few, many) = (Pattern::new("{tenant}", 1), Pattern::new("{tenant}", MANY));
+    fn tenants_are_skewed_and_independent_of_lookup_table() {
+        let (few, many) =
+            (KeyPattern::new("{tenant}", 1), KeyPattern::new("{tenant}", MIN_KEYS_FOR_TABLE));
         let mut tenants = alloc::collections::BTreeMap::new();
         for number in 0..100_000 {
             let one = few.text(number);

@@ -4,21 +4,21 @@
 //! names the next. With hash partitioning, a round scatters to all partitions and merges the
 //! results. Each key is read at some point during the scan; the result is not a snapshot.
 
-use super::{Heard, Op, Outcome, Verb};
+use super::{Op, OpKind, Outcome, ResponseAction};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
-use shardlab_base::hash::Fold;
+use shardlab_base::hash::StableHasher;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value};
 
-pub const SCAN_MAX: u16 = 1_000;
+pub const MAX_SCAN_ROWS: u16 = 1_000;
 
 /// The result of a scan, or one node's part of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rows {
+pub struct ScanRows {
     /// Inclusive start key.
     pub from: Key,
     /// Sorted by key.
@@ -30,16 +30,16 @@ pub struct Rows {
     digest: u64,
 }
 
-impl Hash for Rows {
+impl Hash for ScanRows {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_u64(self.digest);
     }
 }
 
-impl Rows {
+impl ScanRows {
     #[must_use]
     pub fn new(from: &Key, items: Vec<Item>, next: Option<Key>, parts: Vec<u32>) -> Rc<Self> {
-        let digest = Fold::of(&(from, &items, &next, &parts));
+        let digest = StableHasher::of(&(from, &items, &next, &parts));
         Rc::new(Self { from: from.clone(), items, next, parts, digest })
     }
 
@@ -50,8 +50,8 @@ impl Rows {
 
     /// Whether a scan with this limit got as far as `key`, which must not precede the start key.
     #[must_use]
-    pub fn reaches(&self, wanted: u16, key: &Key) -> bool {
-        let last = self.items.last().filter(|_| self.items.len() >= usize::from(wanted));
+    pub fn covers(&self, limit: u16, key: &Key) -> bool {
+        let last = self.items.last().filter(|_| self.items.len() >= usize::from(limit));
         last.is_none_or(|last| key.text() <= last.key.text())
     }
 
@@ -62,19 +62,19 @@ impl Rows {
 }
 
 /// Returns up to `count` live, owned items in `from..end`.
-pub fn read<T: Keyed + Borrow<Item>>(
+pub fn scan_local<T: Keyed + Borrow<Item>>(
     items: &mut CowMap<T>,
     (from, count): (&Key, u16),
     end: Option<&Key>,
-    is_own: &dyn Fn(&Key) -> bool,
+    is_owned: &dyn Fn(&Key) -> bool,
 ) -> Vec<Item> {
     let within = |item: &&Item| end.is_none_or(|end| item.key.text() < end.text());
-    let counts = |item: &&Item| item.value != Value::Gone && is_own(&item.key);
+    let is_visible = |item: &&Item| item.value != Value::Tombstone && is_owned(&item.key);
     items
         .by_text(from.text())
         .map(T::borrow)
         .take_while(within)
-        .filter(counts)
+        .filter(is_visible)
         .take(count.into())
         .cloned()
         .collect()
@@ -86,7 +86,7 @@ pub fn merge(items: &mut Vec<Item>, more: &[Item], count: u16) {
     for item in more {
         match items.binary_search_by(|it| it.key.text().cmp(item.key.text())) {
             Ok(_) => {}
-            Err(at) if at < count => items.insert(at, item.clone()),
+            Err(index) if index < count => items.insert(index, item.clone()),
             Err(_) => break,
         }
     }
@@ -95,58 +95,67 @@ pub fn merge(items: &mut Vec<Item>, more: &[Item], count: u16) {
 
 /// Client-side state of a scan.
 #[derive(Clone, Debug)]
-pub struct Scan {
-    first: Key,
+pub struct ScanCursor {
+    start_key: Key,
     /// Results of earlier rounds.
     found: Vec<Item>,
     /// Start key of the current round.
     pub from: Key,
-    pub count: u16,
-    round: Vec<Item>,
+    pub remaining: u16,
+    round_items: Vec<Item>,
     /// Sorted partitions that have responded in this round.
-    heard: Vec<u32>,
+    responded: Vec<u32>,
 }
 
-impl Scan {
+impl ScanCursor {
     #[must_use]
-    pub fn of(op: &Op) -> Option<Box<Self>> {
-        let Verb::Scan(count) = op.verb else { return None };
-        let (first, from) = (op.key.clone(), op.key.clone());
+    pub fn for_op(op: &Op) -> Option<Box<Self>> {
+        let OpKind::Scan(count) = op.verb else { return None };
+        let (start_key, from) = (op.key.clone(), op.key.clone());
         Some(
-            Self { first, found: Vec::new(), from, count, round: Vec::new(), heard: Vec::new() }
-                .into(),
+            Self {
+                start_key,
+                found: Vec::new(),
+                from,
+                remaining: count,
+                round_items: Vec::new(),
+                responded: Vec::new(),
+            }
+            .into(),
         )
     }
 
     #[must_use]
-    pub fn has(&self, part: u32) -> bool {
-        self.heard.binary_search(&part).is_ok()
+    pub fn has_responded(&self, partition: u32) -> bool {
+        self.responded.binary_search(&partition).is_ok()
     }
 
     /// Discards the current round, for example after the partition map changed.
-    pub fn again(&mut self) {
-        self.round.clear();
-        self.heard.clear();
+    pub fn reset_round(&mut self) {
+        self.round_items.clear();
+        self.responded.clear();
     }
 
     /// Returns `None` if the response belongs to an earlier round.
-    pub fn hear(&mut self, rows: &Rows) -> Option<()> {
+    pub fn add_response(&mut self, rows: &ScanRows) -> Option<()> {
         (rows.from == self.from).then(|| {
-            merge(&mut self.round, &rows.items, self.count);
-            self.heard.extend_from_slice(&rows.parts);
-            self.heard.sort();
+            merge(&mut self.round_items, &rows.items, self.remaining);
+            self.responded.extend_from_slice(&rows.parts);
+            self.responded.sort();
         })
     }
 
-    pub fn turn<A: From<[Outcome; 1]>>(&mut self, last: &Rows) -> Heard<A> {
-        self.count -= self.round.len() as u16;
-        self.found.append(&mut self.round);
-        self.again();
-        if let Some(next) = last.next.as_ref().filter(|_| self.count > 0) {
+    pub fn finish_round<A: From<[Outcome; 1]>>(&mut self, last: &ScanRows) -> ResponseAction<A> {
+        self.remaining -= self.round_items.len() as u16;
+        self.found.append(&mut self.round_items);
+        self.reset_round();
+        if let Some(next) = last.next.as_ref().filter(|_| self.remaining > 0) {
             self.from = next.clone();
-            return Heard::Further;
+            return ResponseAction::Continue;
         }
         let found = core::mem::take(&mut self.found);
-        Heard::Ended([Outcome::Rows(Rows::new(&self.first, found, None, Vec::new()))].into())
+        ResponseAction::Complete(
+            [Outcome::Rows(ScanRows::new(&self.start_key, found, None, Vec::new()))].into(),
+        )
     }
 }

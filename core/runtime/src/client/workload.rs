@@ -1,69 +1,69 @@
 //! Workload generation in the style of YCSB (Cooper et al., 2010): arrivals, operation mix and key
 //! distribution.
 
-use super::Verb;
-use super::pattern::Pattern;
+use super::OpKind;
+use super::pattern::KeyPattern;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::fixed::{exp2, exponential, log2};
-use shardlab_base::hash::{Fold, tagged};
-use shardlab_base::{Rng, Span};
+use shardlab_base::hash::{StableHasher, tagged};
+use shardlab_base::{Duration, Rng};
 use shardlab_storage::{Key, Value};
 
-pub const VALUE_BYTES: u32 = 100;
+pub const DEFAULT_VALUE_BYTES: u32 = 100;
 
 /// One client's workload. The operation mix is in parts per million; the remainder is deletes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Workload {
     /// Mean inter-arrival time, or mean think time in a closed loop.
-    pub every: Span,
+    pub mean_interval: Duration,
     pub gets: u32,
     pub puts: u32,
     pub appends: u32,
     pub swaps: u32,
     pub scans: u32,
-    pub writes: Writes,
-    pub keys: Keys,
+    pub writes: WritePattern,
+    pub keys: KeyGenerator,
     pub value_bytes: u32,
     /// The scenario sets `value_bytes`. Otherwise a store may write short, readable values.
-    pub sized: bool,
+    pub has_explicit_size: bool,
     /// The interval starts when the previous operation completes.
-    pub closed: bool,
+    pub closed_loop: bool,
     /// This client's index, and the number of clients that share the workload.
-    pub turn: (u32, u32),
+    pub client_slot: (u32, u32),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
-pub enum Writes {
+pub enum WritePattern {
     /// Overwrites a sampled key without reading it.
     Blind = 0,
     /// A read followed by a separate write.
-    AfterRead = 1,
+    ReadModifyWrite = 1,
     /// Each write creates a key.
     Inserts = 2,
 }
 
 /// Scan lengths are uniform from 1 to this, as in YCSB.
-const SCANNED_MAX: u64 = 100;
+const MAX_SCAN_LENGTH: u64 = 100;
 
 #[derive(Clone, Debug)]
-pub struct Keys {
+pub struct KeyGenerator {
     pub pattern: Rc<str>,
     /// Size of the initial key space; inserted keys are numbered from here.
     pub count: u32,
-    pub choice: Choice,
-    weights: Rc<Vec<u64>>,
-    read: Rc<Pattern>,
+    pub distribution: KeyDistribution,
+    cumulative_weights: Rc<Vec<u64>>,
+    parsed_pattern: Rc<KeyPattern>,
     /// Explicit keys, where duplicates raise a key's frequency, and their precomputed hash.
     listed: (Rc<[Key]>, u64),
     /// The pattern's first keys, shared with the store. Only speeds up creation and comparison.
-    shared: Rc<[Key]>,
+    interned: Rc<[Key]>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Choice {
+pub enum KeyDistribution {
     Uniform,
     /// Rank k has weight 1/k^s; s is in thousandths.
     Zipf(u32),
@@ -80,7 +80,7 @@ pub enum Choice {
     Latest(u32),
 }
 
-tagged!(Choice {
+tagged!(KeyDistribution {
     0 Uniform,
     1 Zipf(a),
     2 Sequential,
@@ -89,97 +89,106 @@ tagged!(Choice {
 });
 
 /// Higher ranks are approximated by buckets of nearly equal weight.
-const ZIPF_MAX: u32 = 100_000;
+const EXACT_ZIPF_RANKS: u32 = 100_000;
 
 /// Length of the bucket that begins after rank `start`.
-fn stretch(behind: u32, count: u32) -> u32 {
-    (behind / 100).min(count - behind)
+fn bucket_len(start: u32, count: u32) -> u32 {
+    (start / 100).min(count - start)
 }
 
-impl Keys {
+impl KeyGenerator {
     /// Precomputes the weights, which clones share.
     #[must_use]
-    pub fn new(pattern: &str, count: u32, choice: Choice) -> Self {
-        let mut weights = Vec::new();
-        if let Choice::Zipf(exponent) | Choice::Latest(exponent) = choice {
+    pub fn new(pattern: &str, count: u32, distribution: KeyDistribution) -> Self {
+        let mut cumulative_weights = Vec::new();
+        if let KeyDistribution::Zipf(exponent) | KeyDistribution::Latest(exponent) = distribution {
             let mut sum = 0_u64;
             let weight = |rank: u32| {
                 let log = i128::from(log2(u64::from(rank))) * i128::from(exponent) / 1_000;
                 let power = (-log).clamp(i64::MIN.into(), 0) as i64;
                 exp2(power).max(1)
             };
-            for rank in 1..=count.min(ZIPF_MAX) {
+            for rank in 1..=count.min(EXACT_ZIPF_RANKS) {
                 sum += weight(rank);
-                weights.push(sum);
+                cumulative_weights.push(sum);
             }
-            let mut behind = ZIPF_MAX;
-            while behind < count {
-                let ranks = stretch(behind, count);
-                sum = sum.saturating_add(weight(behind + ranks.div_ceil(2)) * u64::from(ranks));
-                weights.push(sum);
-                behind += ranks;
+            let mut start = EXACT_ZIPF_RANKS;
+            while start < count {
+                let ranks = bucket_len(start, count);
+                sum = sum.saturating_add(weight(start + ranks.div_ceil(2)) * u64::from(ranks));
+                cumulative_weights.push(sum);
+                start += ranks;
             }
         }
         Self {
             pattern: pattern.into(),
             count: count.max(1),
-            choice,
-            weights: Rc::new(weights),
-            read: Rc::new(Pattern::new(pattern, 1)),
+            distribution,
+            cumulative_weights: Rc::new(cumulative_weights),
+            parsed_pattern: Rc::new(KeyPattern::new(pattern, 1)),
             listed: (Rc::default(), 0),
-            shared: Rc::default(),
+            interned: Rc::default(),
         }
     }
 
     /// Samples from `keys`; inserted keys follow `pattern`.
     #[must_use]
-    pub fn listed(keys: Vec<Key>, pattern: &str, choice: Choice) -> Self {
+    pub fn from_list(keys: Vec<Key>, pattern: &str, distribution: KeyDistribution) -> Self {
         let count = u32::try_from(keys.len()).unwrap_or(u32::MAX);
-        let hash = Fold::of(&keys);
-        Self { listed: (keys.into(), hash), ..Self::new(pattern, count, choice) }
+        let hash = StableHasher::of(&keys);
+        Self { listed: (keys.into(), hash), ..Self::new(pattern, count, distribution) }
     }
 
     /// Reuses the allocations of the longest prefix of `keys` that matches the pattern.
     #[must_use]
-    pub fn sharing(self, keys: &[Key]) -> Self {
-        let same =
-            (0..).zip(keys).take_while(|(number, key)| self.read.text(*number) == key.text());
-        Self { shared: keys[..same.count()].into(), ..self }
+    pub fn with_interned(self, keys: &[Key]) -> Self {
+        let same = (0..)
+            .zip(keys)
+            .take_while(|(number, key)| self.parsed_pattern.text(*number) == key.text());
+        Self { interned: keys[..same.count()].into(), ..self }
     }
 
     #[must_use]
     pub fn key(&self, number: u64) -> Key {
         let at = usize::try_from(number).ok();
-        let known = at.and_then(|at| self.listed.0.get(at).or_else(|| self.shared.get(at)));
-        known.cloned().unwrap_or_else(|| Key::new(&self.read.text(number)))
+        let known = at.and_then(|at| self.listed.0.get(at).or_else(|| self.interned.get(at)));
+        known.cloned().unwrap_or_else(|| Key::new(&self.parsed_pattern.text(number)))
     }
 
     /// The number of a client's next new key. Clients use disjoint numbers.
     #[must_use]
-    pub fn fresh(&self, made: u64, turn: (u32, u32)) -> u64 {
-        u64::from(self.count) + made * u64::from(turn.1.max(1)) + u64::from(turn.0)
+    pub fn insert_key_number(&self, write_count: u64, client_slot: (u32, u32)) -> u64 {
+        u64::from(self.count)
+            + write_count * u64::from(client_slot.1.max(1))
+            + u64::from(client_slot.0)
     }
 
     /// Samples a key number.
-    pub fn draw(&self, verb: Verb, rng: &mut Rng, made: u64, turn: (u32, u32)) -> u64 {
-        let own = |made: u64| self.fresh(made, turn);
-        match self.choice {
-            Choice::Uniform => rng.below(u64::from(self.count)),
-            Choice::Latest(_) if !verb.reads() => own(made),
-            Choice::Latest(_) => {
-                let back = self.rank(rng);
+    pub fn sample(
+        &self,
+        verb: OpKind,
+        rng: &mut Rng,
+        write_count: u64,
+        client_slot: (u32, u32),
+    ) -> u64 {
+        let inserted = |write_count: u64| self.insert_key_number(write_count, client_slot);
+        match self.distribution {
+            KeyDistribution::Uniform => rng.below(u64::from(self.count)),
+            KeyDistribution::Latest(_) if !verb.is_read() => inserted(write_count),
+            KeyDistribution::Latest(_) => {
+                let back = self.sample_rank(rng);
                 // The client's own inserts are the newest, followed by the preloaded keys.
-                match made.checked_sub(back + 1) {
-                    Some(newer) => own(newer),
-                    None => u64::from(self.count) - 1 - (back - made),
+                match write_count.checked_sub(back + 1) {
+                    Some(newer) => inserted(newer),
+                    None => u64::from(self.count) - 1 - (back - write_count),
                 }
             }
-            Choice::Zipf(_) => self.rank(rng),
-            Choice::Sequential => own(made),
-            Choice::Hot { keys, share } => {
+            KeyDistribution::Zipf(_) => self.sample_rank(rng),
+            KeyDistribution::Sequential => inserted(write_count),
+            KeyDistribution::Hot { keys, share } => {
                 let count = u64::from(self.count);
                 let hot = (count * u64::from(keys) / 1_000_000).clamp(1, count);
-                if rng.chance(share) || hot == count {
+                if rng.bernoulli(share) || hot == count {
                     rng.below(hot)
                 } else {
                     hot + rng.below(count - hot)
@@ -189,22 +198,22 @@ impl Keys {
     }
 
     /// Samples a zero-based Zipf rank.
-    fn rank(&self, rng: &mut Rng) -> u64 {
-        let sum = self.weights.last().copied().unwrap_or(0);
+    fn sample_rank(&self, rng: &mut Rng) -> u64 {
+        let sum = self.cumulative_weights.last().copied().unwrap_or(0);
         let at = rng.below(sum);
-        let place = self.weights.partition_point(|&weight| weight <= at) as u64;
-        let Some(further) = place.checked_sub(u64::from(ZIPF_MAX)) else { return place };
-        let mut behind = ZIPF_MAX;
-        for _ in 0..further {
-            behind += stretch(behind, self.count);
+        let index = self.cumulative_weights.partition_point(|&weight| weight <= at) as u64;
+        let Some(bucket) = index.checked_sub(u64::from(EXACT_ZIPF_RANKS)) else { return index };
+        let mut start = EXACT_ZIPF_RANKS;
+        for _ in 0..bucket {
+            start += bucket_len(start, self.count);
         }
-        u64::from(behind) + rng.below(u64::from(stretch(behind, self.count)))
+        u64::from(start) + rng.below(u64::from(bucket_len(start, self.count)))
     }
 }
 
-impl Hash for Keys {
+impl Hash for KeyGenerator {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (&*self.pattern, self.count, self.choice).hash(state);
+        (&*self.pattern, self.count, self.distribution).hash(state);
         // An empty list is skipped to keep existing trace hashes stable.
         if !self.listed.0.is_empty() {
             self.listed.1.hash(state);
@@ -212,19 +221,20 @@ impl Hash for Keys {
     }
 }
 
-impl PartialEq for Keys {
+impl PartialEq for KeyGenerator {
     fn eq(&self, other: &Self) -> bool {
-        (&self.pattern, self.count, self.choice) == (&other.pattern, other.count, other.choice)
+        (&self.pattern, self.count, self.distribution)
+            == (&other.pattern, other.count, other.distribution)
             && self.listed.1 == other.listed.1
     }
 }
-impl Eq for Keys {}
+impl Eq for KeyGenerator {}
 
 /// Optional fields are skipped at their defaults to keep existing trace hashes stable.
 impl Hash for Workload {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self {
-            every,
+            mean_interval,
             gets,
             puts,
             appends,
@@ -233,56 +243,57 @@ impl Hash for Workload {
             writes,
             keys,
             value_bytes,
-            sized,
-            closed,
-            turn,
+            has_explicit_size,
+            closed_loop,
+            client_slot,
         } = self;
-        (every, gets, puts, appends, swaps, keys, value_bytes, turn).hash(state);
-        if *sized {
-            sized.hash(state);
+        (mean_interval, gets, puts, appends, swaps, keys, value_bytes, client_slot).hash(state);
+        if *has_explicit_size {
+            has_explicit_size.hash(state);
         }
-        if (*scans, *writes) != (0, Writes::Blind) {
+        if (*scans, *writes) != (0, WritePattern::Blind) {
             (scans, writes).hash(state);
         }
-        if *closed {
-            (closed, 0_u8).hash(state);
+        if *closed_loop {
+            (closed_loop, 0_u8).hash(state);
         }
     }
 }
 
 impl Workload {
     #[must_use]
-    pub fn verb(&self, rng: &mut Rng) -> Verb {
-        let dice = rng.below(1_000_000) as u32;
-        let mut upto = 0;
+    pub fn sample_kind(&self, rng: &mut Rng) -> OpKind {
+        let roll = rng.below(1_000_000) as u32;
+        let mut cumulative = 0;
         let shares = [
-            (self.gets, Verb::Get),
-            (self.puts, Verb::Put),
-            (self.appends, Verb::Append),
-            (self.swaps, Verb::Cas),
+            (self.gets, OpKind::Get),
+            (self.puts, OpKind::Put),
+            (self.appends, OpKind::Append),
+            (self.swaps, OpKind::Cas),
         ];
         for (share, verb) in shares {
-            upto += share;
-            if dice < upto {
+            cumulative += share;
+            if roll < cumulative {
                 return verb;
             }
         }
-        if dice < upto + self.scans {
-            return Verb::Scan(1 + rng.below(SCANNED_MAX) as u16);
+        if roll < cumulative + self.scans {
+            return OpKind::Scan(1 + rng.below(MAX_SCAN_LENGTH) as u16);
         }
-        Verb::Delete
+        OpKind::Delete
     }
 
     /// A random opaque value of `value_bytes`.
     #[must_use]
     pub fn filler(&self, rng: &mut Rng) -> Value {
-        Value::Filler { stamp: rng.bits() as u32, bytes: self.value_bytes }
+        Value::Filler { stamp: rng.next_u64() as u32, bytes: self.value_bytes }
     }
 
     /// Samples an exponentially distributed interval.
-    pub fn wait(&self, rng: &mut Rng) -> Span {
-        let factor = exponential(rng.bits());
-        Span(((u128::from(self.every.0) * u128::from(factor)) >> 32).clamp(1, 1 << 50) as u64)
+    pub fn sample_interval(&self, rng: &mut Rng) -> Duration {
+        let factor = exponential(rng.next_u64());
+        Duration(((u128::from(self.mean_interval.0) * u128::from(factor)) >> 32).clamp(1, 1 << 50)
+            as u64)
     }
 }
 
@@ -291,74 +302,76 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_the_same_whatever_they_are_shared_with() {
-        let plain = Keys::new("k{n}", 10, Choice::Uniform);
+    fn interning_does_not_change_keys() {
+        let plain = KeyGenerator::new("k{n}", 10, KeyDistribution::Uniform);
         let loaded = [plain.key(0), plain.key(1), Key::new("other"), plain.key(3)];
-        let keys = plain.clone().sharing(&loaded);
+        let keys = plain.clone().with_interned(&loaded);
         assert!((0..12).all(|number| keys.key(number) == plain.key(number)));
         assert!(core::ptr::eq(keys.key(1).text(), loaded[1].text()));
-        assert_eq!(Fold::of(&keys), Fold::of(&plain));
+        assert_eq!(StableHasher::of(&keys), StableHasher::of(&plain));
     }
 
-    fn counts(choice: Choice) -> Vec<u32> {
-        let keys = Keys::new("k{n}", 100, choice);
+    fn counts(distribution: KeyDistribution) -> Vec<u32> {
+        let keys = KeyGenerator::new("k{n}", 100, distribution);
         let mut rng = Rng::derive(2, 2);
         let mut counts = alloc::vec![0; 100];
         for _ in 0..100_000 {
-            counts[keys.draw(Verb::Put, &mut rng, 0, (0, 1)) as usize] += 1;
+            counts[keys.sample(OpKind::Put, &mut rng, 0, (0, 1)) as usize] += 1;
         }
         counts
     }
 
     #[test]
-    fn zipf_follows_its_law_and_a_hot_set_gets_its_share() {
-        let zipf = counts(Choice::Zipf(1_000));
+    fn distributions_match_expected_frequencies() {
+        let zipf = counts(KeyDistribution::Zipf(1_000));
         // Of 100 keys under 1/k, the first gets 1/H(100) = 19.28 per cent.
         assert!((18_800..19_800).contains(&zipf[0]), "{}", zipf[0]);
         assert!((9_200..10_100).contains(&zipf[1]), "{}", zipf[1]);
-        let hot = counts(Choice::Hot { keys: 20_000, share: 900_000 });
+        let hot = counts(KeyDistribution::Hot { keys: 20_000, share: 900_000 });
         assert!((89_000..91_000).contains(&(hot[0] + hot[1])), "{}", hot[0] + hot[1]);
         // Of 400,000 keys under 1/k^0.5 half of all operations go to the last 300,000.
-        let (keys, mut rng) = (Keys::new("k{n}", 400_000, Choice::Zipf(500)), Rng::derive(2, 2));
+        let (keys, mut rng) =
+            (KeyGenerator::new("k{n}", 400_000, KeyDistribution::Zipf(500)), Rng::derive(2, 2));
         let drawn: Vec<u64> =
-            (0..100_000).map(|_| keys.draw(Verb::Put, &mut rng, 0, (0, 1))).collect();
-        let behind = |rank: u64| drawn.iter().filter(|number| **number >= rank).count();
-        assert!((49_000..51_000).contains(&behind(100_000)), "{}", behind(100_000));
-        assert!((12_600..14_200).contains(&behind(300_000)), "{}", behind(300_000));
+            (0..100_000).map(|_| keys.sample(OpKind::Put, &mut rng, 0, (0, 1))).collect();
+        let count_from = |rank: u64| drawn.iter().filter(|number| **number >= rank).count();
+        assert!((49_000..51_000).contains(&count_from(100_000)), "{}", count_from(100_000));
+        assert!((12_600..14_200).contains(&count_from(300_000)), "{}", count_from(300_000));
         assert!(drawn.iter().all(|number| *number < 400_000));
-        let even = counts(Choice::Uniform);
+        let even = counts(KeyDistribution::Uniform);
         assert!(even.iter().all(|count| (850..1_150).contains(count)));
     }
 
     #[test]
-    fn the_latest_keys_are_read_most_and_none_that_nobody_has_written() {
-        let keys = Keys::new("k{n}", 1_000, Choice::Latest(990));
+    fn latest_favors_recent_existing_keys() {
+        let keys = KeyGenerator::new("k{n}", 1_000, KeyDistribution::Latest(990));
         let mut rng = Rng::derive(2, 2);
-        let turn = (1, 4);
-        let written: Vec<u64> =
-            (0..50).map(|made| keys.draw(Verb::Put, &mut rng, made, turn)).collect();
+        let client_slot = (1, 4);
+        let written: Vec<u64> = (0..50)
+            .map(|write_count| keys.sample(OpKind::Put, &mut rng, write_count, client_slot))
+            .collect();
         assert_eq!(written[..3], [1_001, 1_005, 1_009]);
         let mut counts = alloc::collections::BTreeMap::new();
         for _ in 0..20_000 {
-            let read = keys.draw(Verb::Get, &mut rng, 50, turn);
+            let read = keys.sample(OpKind::Get, &mut rng, 50, client_slot);
             assert!(read < 1_000 || written.contains(&read), "{read}");
             *counts.entry(read).or_insert(0) += 1;
         }
-        let most = counts.iter().max_by_key(|(_, count)| **count);
-        assert_eq!(most.map(|(key, _)| *key), written.last().copied());
+        let hottest = counts.iter().max_by_key(|(_, count)| **count);
+        assert_eq!(hottest.map(|(key, _)| *key), written.last().copied());
     }
 
     #[test]
-    fn clients_that_share_sequential_work_never_make_the_same_key() {
-        let keys = Keys::new("k{n}", 10, Choice::Sequential);
+    fn sequential_keys_are_disjoint_across_clients() {
+        let keys = KeyGenerator::new("k{n}", 10, KeyDistribution::Sequential);
         let mut rng = Rng::derive(2, 2);
-        let mut made: Vec<u64> = Vec::new();
+        let mut numbers: Vec<u64> = Vec::new();
         for client in 0..3 {
             for count in 0..5 {
-                made.push(keys.draw(Verb::Put, &mut rng, count, (client, 3)));
+                numbers.push(keys.sample(OpKind::Put, &mut rng, count, (client, 3)));
             }
         }
-        made.sort_unstable();
-        assert_eq!(made, (10..25).collect::<Vec<_>>());
+        numbers.sort_unstable();
+        assert_eq!(numbers, (10..25).collect::<Vec<_>>());
     }
 }

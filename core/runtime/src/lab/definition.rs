@@ -1,31 +1,36 @@
 //! The traits that a lab crate implements.
 
-use super::{Known, Measure, Moment, Reads, Seen, Setup, Site, Watched};
-use crate::client::{Noted, Reply};
-use crate::metric::Common;
+use super::{
+    CheckInput, ClusterView, EventMeta, MetricsCollector, MonitorResult, Observation,
+    ReadAttribution, Setup,
+};
+use crate::client::{NodeEvent, Reply};
+use crate::metric::CommonMetrics;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::hash::Hash;
+use shardlab_base::description::{EventDescription, TimelineMarker};
 use shardlab_base::machine::Machine;
-use shardlab_base::text::Entry;
-use shardlab_base::told::{Mark, Told};
-use shardlab_base::{Form, NodeId, NodeTable};
+use shardlab_base::text::KeywordDoc;
+use shardlab_base::{MessageClass, NodeId, NodeTable};
 
 /// A kind of system that scenarios can run. Implemented by the lab's node state machine.
 pub trait Lab:
-    Machine<Reply = Reply, Note = Noted<Self::Event>, Timer: Copy> + Reads<Self::Event> + 'static
+    Machine<Reply = Reply, TraceEvent = NodeEvent<Self::Event>, Timer: Copy>
+    + ReadAttribution<Self::Event>
+    + 'static
 {
     /// The parsed cluster statement.
     type Spec: Setup<Process = Self>;
     /// Lab-specific trace events.
     type Event: Clone + Debug + Hash;
     /// Metrics of one cluster.
-    type Counts: Measure<Note = Self::Event> + Clone + Debug;
+    type Metrics: MetricsCollector<Event = Self::Event> + Clone + Debug;
     /// Invariant checker state of one cluster.
-    type Laws: Monitor<Self>;
+    type Monitor: Monitor<Self>;
     /// Invariants that a scenario can assert.
-    type Law: Invariant<Self>;
+    type Invariant: Invariant<Self>;
     /// Planted bugs that a scenario can enable.
     type Bug: Copy;
 
@@ -48,17 +53,17 @@ pub struct Formatters<L: Lab> {
     /// Name of a message's type.
     pub message_kind: fn(&L::Message) -> &'static str,
     /// Glyph that a message is drawn with.
-    pub message_form: fn(&L::Message) -> Form,
+    pub message_class: fn(&L::Message) -> MessageClass,
     /// Purpose of a timer.
     pub timer: fn(L::Timer) -> &'static str,
     /// One-line description of a request.
     pub request: fn(&L::Request) -> String,
     /// Description of a trace event.
-    pub event: fn(&L::Event, &NodeTable) -> Told,
+    pub event: fn(&L::Event, &NodeTable) -> EventDescription,
     /// The `when` trigger that an event on the given node fires.
     pub trigger: fn(&L::Event, NodeId) -> Option<Trigger>,
     /// Timeline marker of an event.
-    pub mark: fn(&L::Event) -> Mark,
+    pub marker: fn(&L::Event) -> TimelineMarker,
 }
 
 /// A label and its value.
@@ -70,30 +75,30 @@ pub type Trigger = (&'static str, NodeId);
 /// Observes the events of one cluster and records invariant violations.
 pub trait Monitor<L: Lab>: Clone + Debug + Default {
     /// Processes one event.
-    fn read(
+    fn observe(
         &mut self,
-        moment: Moment,
-        seen: Seen<'_, L::Event>,
-        site: &Site<'_, L>,
-        common: &mut Common,
-    ) -> Watched;
+        meta: EventMeta,
+        observation: Observation<'_, L::Event>,
+        cluster: &ClusterView<'_, L>,
+        common: &mut CommonMetrics,
+    ) -> MonitorResult;
 }
 
 /// Checker state and metrics of one cluster of lab `L`.
-pub type Observed<'a, L> = Known<'a, <L as Lab>::Laws, <L as Lab>::Counts>;
+pub type Observed<'a, L> = CheckInput<'a, <L as Lab>::Monitor, <L as Lab>::Metrics>;
 
 /// A property that a scenario can assert with `expect`.
 pub trait Invariant<L: Lab>: Copy + Debug {
     /// Looks an invariant up by keyword.
-    fn named(word: &str) -> Option<Self>;
+    fn from_keyword(name: &str) -> Option<Self>;
     /// Whether the invariant is checked only at the end of a run.
-    fn is_at_end(self) -> bool;
+    fn is_checked_at_end(self) -> bool;
     /// Whether the invariant holds so far.
     fn holds(self, cluster: Observed<'_, L>) -> bool;
     /// The reason why the run has not exercised the invariant, if it has not.
-    fn idle(self, cluster: Observed<'_, L>) -> Option<&'static str>;
+    fn vacuous_reason(self, cluster: Observed<'_, L>) -> Option<&'static str>;
     /// Describes the observations behind the verdict.
-    fn measured(self, clusters: &[Observed<'_, L>], nodes: &NodeTable) -> String;
+    fn describe(self, clusters: &[Observed<'_, L>], nodes: &NodeTable) -> String;
     /// Sequence numbers of the events that support the verdict.
     fn evidence(self, clusters: &[Observed<'_, L>]) -> Vec<u32>;
 }
@@ -102,27 +107,27 @@ pub trait Invariant<L: Lab>: Copy + Debug {
 #[derive(Debug)]
 pub struct LabInfo {
     /// Keywords that declare a cluster.
-    pub statements: &'static [Entry],
+    pub statements: &'static [KeywordDoc],
     /// An example line for each of [`Self::statements`].
-    pub examples: &'static [Entry],
+    pub examples: &'static [KeywordDoc],
     /// Options of the cluster statement.
-    pub options: &'static [Entry],
+    pub options: &'static [KeywordDoc],
     /// Options that may follow `no`.
-    pub negatable_options: &'static [Entry],
+    pub negatable_options: &'static [KeywordDoc],
     /// Read modes that may follow `reads`.
-    pub read_modes: &'static [Entry],
+    pub read_modes: &'static [KeywordDoc],
     /// Per-operation modes that may follow `by`.
-    pub operation_modes: &'static [Entry],
+    pub operation_modes: &'static [KeywordDoc],
     /// Lab-specific commands. Each description ends with a colon and an example.
-    pub commands: &'static [Entry],
+    pub commands: &'static [KeywordDoc],
     /// Events that `when` can wait for.
-    pub events: &'static [Entry],
+    pub events: &'static [KeywordDoc],
     /// Invariants that `expect` can assert.
-    pub invariants: &'static [Entry],
+    pub invariants: &'static [KeywordDoc],
     /// The invariant that is the conjunction of all the others; empty if there is none.
     pub combined_invariant: &'static str,
     /// Metrics that `expect` can compare.
-    pub metrics: &'static [Entry],
+    pub metrics: &'static [KeywordDoc],
     /// The metrics that are durations.
     pub duration_metrics: &'static [&'static str],
     /// The metrics that are meaningless without client operations.
@@ -146,16 +151,16 @@ pub struct LabInfo {
     /// Nodes are simulated, as opposed to only calculated.
     pub has_machines: bool,
     /// All keys are placed before the run starts.
-    pub is_surveyed: bool,
+    pub is_precomputed: bool,
     /// A placement strategy assigns keys to nodes.
-    pub places: bool,
+    pub uses_placement: bool,
     /// The nodes form one consensus group that accepts membership commands.
-    pub votes: bool,
+    pub is_consensus_group: bool,
     /// Writes are acknowledged without replicas that are down, so a nemesis counts such a replica
     /// as a lost disk until it has caught up.
     pub skips_down_replicas: bool,
     /// Nodes can join.
-    pub grows: bool,
+    pub supports_join: bool,
     /// One event steps many Raft groups and costs several times the usual CPU time.
     pub has_heavy_events: bool,
 }
@@ -185,24 +190,24 @@ impl LabInfo {
         holds_keys: false,
         has_clients: false,
         has_machines: true,
-        is_surveyed: false,
-        places: false,
-        votes: false,
+        is_precomputed: false,
+        uses_placement: false,
+        is_consensus_group: false,
         skips_down_replicas: false,
-        grows: true,
+        supports_join: true,
         has_heavy_events: false,
     };
 
     /// The keyword by which messages refer to the lab.
     #[must_use]
     pub fn keyword(&self) -> &'static str {
-        self.statements.first().map_or("", |(word, _)| word)
+        self.statements.first().map_or("", |(name, _)| name)
     }
 
     /// The invariants that `invariant` combines; empty unless it is the combined one.
     pub fn conjuncts(&self, invariant: &str) -> impl Iterator<Item = &'static str> + use<> {
         let combined = self.combined_invariant;
         let all = if invariant == combined { self.invariants } else { &[] };
-        all.iter().map(|(word, _)| *word).filter(move |word| *word != combined)
+        all.iter().map(|(name, _)| *name).filter(move |name| *name != combined)
     }
 }

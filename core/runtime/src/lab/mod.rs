@@ -4,93 +4,102 @@
 //! state machine and exports a [`Registration`]. The runtime finds labs in a [`Registry`] and runs
 //! them through type-erased handles such as [`Process`], so one scenario can mix several labs.
 
-pub mod caused;
+mod admin;
+mod cluster_view;
 mod definition;
 mod erased;
-mod forgery;
-mod laws;
-mod map;
-pub mod measures;
-mod order;
+mod explanation;
+mod invariants;
+pub mod metrics;
+mod mutation;
+mod placement_view;
+pub mod read_cost;
 mod registry;
 pub mod setup;
-mod site;
-mod story;
 pub mod strategy;
 
-pub use caused::{Alarm, Errand, Reads};
+pub use admin::{AdminCommand, CommandGoal};
+pub use cluster_view::{ClusterView, LabView};
 pub use definition::{Field, Formatters, Invariant, Lab, LabInfo, Monitor, Observed, Trigger};
 pub use erased::*;
-pub use forgery::Forgery;
-pub use laws::{Known, Moment, NoLaw, Party, Seen, Unwatched, Watched};
-pub use map::{Found, MapFact, MemberFact, Standing, StreamFact};
-pub use measures::{Alert, Lead, Measure, Tried};
-pub use order::{Order, Wish};
+pub use explanation::{ExplanationStep, TraceView};
+pub use invariants::{
+    CheckInput, ErasedCheckInput, EventMeta, MonitorResult, NoInvariant, NoMonitor, Observation,
+};
+pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
+pub use mutation::MessageMutation;
+pub use placement_view::{KeyLocation, MemberStatus, MemberView, PlacementView, StreamView};
+pub use read_cost::{MessageRole, ReadAttribution, TimerRole};
 pub use registry::{Bug, Registration, Registry};
 pub use setup::{
-    BuildContext, Builder, Capabilities, Change, ClusterSpec, Deeds, Head, Newcomer, Operation,
-    Setup,
+    BuildContext, Builder, Capabilities, ClientOperation, ClusterSpec, CommonConfig, JoiningNode,
+    ScenarioActivity, Setup, TopologyChange,
 };
-pub use site::{Site, View};
-pub use story::{Past, Step};
 
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
+use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::hash::tagged;
-use shardlab_base::number::many;
-use shardlab_base::told::{Lane, Mark, Told};
+use shardlab_base::number::pluralize;
 use shardlab_storage::Batch;
 
 /// Limit on a cluster's initial size, to keep the browser responsive.
-pub const NODES_MAX: u64 = 1_000;
+pub const MAX_NODES: u64 = 1_000;
 
 /// A trace event emitted by the scenario instead of a machine.
 #[derive(Clone, Debug)]
-pub enum ScriptNote {
+pub enum ScriptEvent {
     /// Items preloaded onto the node.
     Loaded(Rc<Batch>),
     /// The result of `explain`: the query reads `touched` of `total` partitions.
     Explained {
         touched: u32,
-        of: u32,
+        total: u32,
         /// The pruning decisions, rendered as a tree.
         tree: Rc<str>,
     },
-    Said(Rc<str>),
+    Caption(Rc<str>),
     /// The scenario stopped the run here.
     Stopped,
 }
 
-tagged!(ScriptNote {
+tagged!(ScriptEvent {
     4 Loaded(a),
-    15 Explained { touched, of, tree },
-    16 Said(a),
+    15 Explained { touched, total, tree },
+    16 Caption(a),
     17 Stopped,
 });
 
-impl ScriptNote {
-    fn told(&self) -> Told {
+impl ScriptEvent {
+    fn describe(&self) -> EventDescription {
         match self {
             Self::Loaded(batch) => {
                 let is = if batch.items.len() == 1 { "is" } else { "are" };
-                let text = format!("{} {is} there at the start", many(batch.items.len(), "key"));
-                Told::new(Lane::Wire, "loaded", text)
+                let text =
+                    format!("{} {is} there at the start", pluralize(batch.items.len(), "key"));
+                EventDescription::new(TimelineLane::Network, "loaded", text)
             }
-            Self::Explained { tree, .. } => {
-                Told::new(Lane::Note, "explained", String::from(tree.trim_end()))
+            Self::Explained { tree, .. } => EventDescription::new(
+                TimelineLane::Protocol,
+                "explained",
+                String::from(tree.trim_end()),
+            ),
+            Self::Caption(text) => {
+                EventDescription::new(TimelineLane::Protocol, "said", String::from(&**text))
             }
-            Self::Said(text) => Told::new(Lane::Note, "said", String::from(&**text)),
-            Self::Stopped => {
-                Told::new(Lane::Note, "stopped", String::from("the run was stopped here"))
-            }
+            Self::Stopped => EventDescription::new(
+                TimelineLane::Protocol,
+                "stopped",
+                String::from("the run was stopped here"),
+            ),
         }
     }
 
-    fn mark(&self) -> Mark {
+    fn mark(&self) -> TimelineMarker {
         match self {
-            Self::Loaded(_) => Mark::Quiet,
-            Self::Explained { .. } | Self::Said(_) | Self::Stopped => Mark::Plain,
+            Self::Loaded(_) => TimelineMarker::Hidden,
+            Self::Explained { .. } | Self::Caption(_) | Self::Stopped => TimelineMarker::Plain,
         }
     }
 }

@@ -1,32 +1,35 @@
 //! The set of labs that a scenario can use.
 
-use super::{Folds, Head, Invariant, Lab, LabInfo, Law, Measure, Own, Setup, Spec, Way};
+use super::{
+    CommonConfig, Invariant, InvariantRef, Lab, LabCommand, LabInfo, LabMetrics, MetricsCollector,
+    OperationMode, Setup, Spec,
+};
 use crate::client;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use shardlab_base::Time;
 use shardlab_base::number::Number;
-use shardlab_base::text::{Chapter, Entry, Read, Reader};
+use shardlab_base::text::{KeywordDoc, ParseResult, Reader, ReferenceSection};
 use smallvec::SmallVec;
 
 /// Parses the rest of a statement, given its keyword.
-type Parser<T> = fn(&str, &mut Reader<'_, '_>) -> Read<T>;
+type Parser<T> = fn(&str, &mut Reader<'_, '_>) -> ParseResult<T>;
 
 /// The entry points of one lab.
 ///
 /// Each lab crate exports one as a `static`, so its generic adapters are compiled in that crate.
 pub struct Registration {
     pub(crate) info: &'static LabInfo,
-    pub(crate) parse_cluster: Parser<(Spec, Head)>,
-    pub(crate) complete: fn(&[&str]) -> Vec<Entry>,
+    pub(crate) parse_cluster: Parser<(Spec, CommonConfig)>,
+    pub(crate) complete: fn(&[&str]) -> Vec<KeywordDoc>,
     declares: fn(&str) -> bool,
-    parse_command: Parser<(Vec<String>, Own)>,
-    parse_mode: fn(&mut Reader<'_, '_>) -> Read<Way>,
-    chapters: fn() -> Vec<Chapter>,
-    bugs: fn() -> Vec<Entry>,
-    invariant: fn(&str) -> Option<Law>,
-    metric: fn(&str, &[&Folds], Time) -> Option<Number>,
+    parse_command: Parser<(Vec<String>, LabCommand)>,
+    parse_mode: fn(&mut Reader<'_, '_>) -> ParseResult<OperationMode>,
+    chapters: fn() -> Vec<ReferenceSection>,
+    bugs: fn() -> Vec<KeywordDoc>,
+    invariant: fn(&str) -> Option<InvariantRef>,
+    metric: fn(&str, &[&LabMetrics], Time) -> Option<Number>,
 }
 
 impl Registration {
@@ -36,21 +39,22 @@ impl Registration {
         Self {
             info: L::INFO,
             parse_cluster: |word, reader| {
-                L::Spec::read(word, reader).map(|(spec, head)| (Spec::new::<L>(spec), head))
+                L::Spec::parse(word, reader).map(|(spec, common)| (Spec::new::<L>(spec), common))
             },
-            complete: L::Spec::next,
-            declares: L::Spec::begins,
+            complete: L::Spec::completions,
+            declares: L::Spec::declares_cluster,
             parse_command: |word, reader| {
-                L::Spec::read_order(word, reader).map(|(nodes, own)| (nodes, Own::new::<L>(own)))
+                L::Spec::parse_command(word, reader)
+                    .map(|(nodes, command)| (nodes, LabCommand::new::<L>(command)))
             },
-            parse_mode: |reader| L::Spec::way(reader).map(Way::new::<L>),
+            parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
             chapters: L::Spec::chapters,
             bugs: || L::BUGS.iter().map(|(_, word, description)| (*word, *description)).collect(),
-            invariant: |word| L::Law::named(word).map(Law::new::<L>),
+            invariant: |word| L::Invariant::from_keyword(word).map(InvariantRef::new::<L>),
             metric: |word, clusters, now| {
-                let own = clusters.iter().filter_map(|folds| folds.get::<L>());
-                own.clone().next()?;
-                L::Counts::number(word, &own, now)
+                let command = clusters.iter().filter_map(|metrics| metrics.get::<L>());
+                command.clone().next()?;
+                L::Metrics::aggregate(word, &command, now)
             },
         }
     }
@@ -72,7 +76,7 @@ impl PartialEq for Registration {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Registry(&'static [&'static Registration]);
 
-fn defines(keywords: &[Entry], word: &str) -> bool {
+fn defines(keywords: &[KeywordDoc], word: &str) -> bool {
     keywords.iter().any(|(keyword, _)| *keyword == word)
 }
 
@@ -97,7 +101,7 @@ impl Registry {
     }
 
     /// The keyword and description of every planted bug.
-    pub fn bugs(self) -> impl Iterator<Item = Entry> {
+    pub fn bugs(self) -> impl Iterator<Item = KeywordDoc> {
         self.iter().flat_map(|lab| (lab.bugs)())
     }
 
@@ -109,9 +113,10 @@ impl Registry {
 
     /// Looks an invariant up by keyword.
     #[must_use]
-    pub fn invariant(self, word: &str) -> Option<Law> {
-        let of_clients = client::law::Law::named(word).map(Law::client);
-        of_clients.or_else(|| self.iter().find_map(|lab| (lab.invariant)(word)))
+    pub fn invariant(self, word: &str) -> Option<InvariantRef> {
+        let client_invariant =
+            client::invariants::ClientInvariant::from_keyword(word).map(InvariantRef::client);
+        client_invariant.or_else(|| self.iter().find_map(|lab| (lab.invariant)(word)))
     }
 
     /// The lab whose cluster statement starts with `word`.
@@ -132,7 +137,7 @@ impl Registry {
     pub(crate) fn metric<'a>(
         self,
         word: &str,
-        clusters: impl Iterator<Item = &'a Folds>,
+        clusters: impl Iterator<Item = &'a LabMetrics>,
         now: Time,
     ) -> Option<Number> {
         let clusters: SmallVec<[_; 4]> = clusters.collect();
@@ -140,7 +145,7 @@ impl Registry {
     }
 
     /// The labs' chapters of the language reference.
-    pub(crate) fn chapters(self) -> impl Iterator<Item = Chapter> {
+    pub(crate) fn chapters(self) -> impl Iterator<Item = ReferenceSection> {
         self.iter().flat_map(|lab| (lab.chapters)())
     }
 
@@ -148,11 +153,11 @@ impl Registry {
     pub(crate) fn parse_command(
         self,
         reader: &mut Reader<'_, '_>,
-    ) -> Read<Option<(&'static str, Vec<String>, Own)>> {
-        let next = reader.ahead();
+    ) -> ParseResult<Option<(&'static str, Vec<String>, LabCommand)>> {
+        let next = reader.peek_text();
         for lab in self.iter() {
             if let Some((word, _)) = lab.info.commands.iter().find(|(word, _)| *word == next) {
-                reader.take();
+                reader.next_token();
                 let (nodes, command) = (lab.parse_command)(word, reader)?;
                 return Ok(Some((word, nodes, command)));
             }
@@ -161,15 +166,15 @@ impl Registry {
     }
 
     /// Parses the mode that follows `by` in a client operation.
-    pub(crate) fn parse_mode(self, reader: &mut Reader<'_, '_>) -> Read<Way> {
-        let next = reader.ahead();
+    pub(crate) fn parse_mode(self, reader: &mut Reader<'_, '_>) -> ParseResult<OperationMode> {
+        let next = reader.peek_text();
         if let Some(lab) = self.iter().find(|lab| defines(lab.info.operation_modes, next)) {
             return (lab.parse_mode)(reader);
         }
-        let modes: Vec<Entry> = self.keywords(|lab| lab.operation_modes).collect();
-        match reader.take() {
+        let modes: Vec<KeywordDoc> = self.keywords(|lab| lab.operation_modes).collect();
+        match reader.next_token() {
             Some(token) => reader.unknown("way to read", token, &modes),
-            None => reader.refuse(String::from("In which way? Such as: c1: get x by lease")),
+            None => reader.fail(String::from("In which way? Such as: c1: get x by lease")),
         }
     }
 }

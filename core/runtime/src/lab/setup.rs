@@ -2,8 +2,8 @@
 //! commands.
 
 use super::{
-    Bug, Config, Forgery, Found, Lab, MapFact, Order, Past, Process, Request, Site, Spec, Step,
-    Way, Wish,
+    AdminCommand, Bug, ClusterView, CommandGoal, Config, ExplanationStep, KeyLocation, Lab,
+    MessageMutation, OperationMode, PlacementView, Process, Request, Spec, TraceView,
 };
 use crate::client::Op;
 use alloc::rc::Rc;
@@ -13,15 +13,15 @@ use core::fmt::Debug;
 use core::marker::PhantomData;
 use core::ops::{Deref, DerefMut};
 use shardlab_base::machine::Machine;
-use shardlab_base::text::reader::{Read, Reader};
-use shardlab_base::text::{Chapter, Entry};
-use shardlab_base::{NodeId, Role, Span, Watch};
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, ReferenceSection};
+use shardlab_base::{BudgetRef, Duration, NodeId, Role};
 use shardlab_placement::Strategy;
+use shardlab_placement::failure_domain::FailureDomain;
+use shardlab_placement::job::PlacementInput;
 use shardlab_placement::keys::KeySet;
 use shardlab_placement::owners::Owners;
-use shardlab_placement::placing::Given;
-use shardlab_placement::site::Site as Place;
-use shardlab_placement::strategy::Work;
+use shardlab_placement::strategy::PlacementCost;
 use shardlab_sim::{Fault, World};
 use shardlab_storage::{Batch, Item, Key, Value};
 
@@ -32,35 +32,40 @@ pub struct ClusterSpec {
     pub name: String,
     /// Lab-specific configuration.
     pub kind: Spec,
-    pub head: Head,
+    pub common: CommonConfig,
 }
 
 /// Configuration shared by all kinds of cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Head {
+pub struct CommonConfig {
     pub strategy: Strategy,
     /// Initial node count.
     pub nodes: u32,
     pub replicas: u32,
     /// The client's per-attempt timeout and overall deadline.
-    pub timeout: (Span, Span),
+    pub timeout: (Duration, Duration),
 }
 
-impl Head {
+impl CommonConfig {
     #[must_use]
-    pub fn of(strategy: Strategy) -> Self {
-        Self { strategy, nodes: 3, replicas: 1, timeout: (Span::millis(250), Span::seconds(1)) }
+    pub fn new(strategy: Strategy) -> Self {
+        Self {
+            strategy,
+            nodes: 3,
+            replicas: 1,
+            timeout: (Duration::millis(250), Duration::seconds(1)),
+        }
     }
 
     /// Parses comma-separated options, delegating all but timeouts to `parse_lab_option`.
-    pub fn options(
+    pub fn parse_options(
         &mut self,
         reader: &mut Reader<'_, '_>,
-        mut own: impl FnMut(&mut Reader<'_, '_>, &mut Self) -> Read<()>,
-    ) -> Read<()> {
+        mut parse_lab_option: impl FnMut(&mut Reader<'_, '_>, &mut Self) -> ParseResult<()>,
+    ) -> ParseResult<()> {
         while reader.peek().is_some() {
-            if !self.timeout(reader)? {
-                own(reader, self)?;
+            if !self.parse_timeout(reader)? {
+                parse_lab_option(reader, self)?;
             }
             if !reader.accept(",") {
                 break;
@@ -70,17 +75,17 @@ impl Head {
     }
 
     /// Parses a `timeout` or `deadline` option; returns false if neither is next.
-    pub fn timeout(&mut self, reader: &mut Reader<'_, '_>) -> Read<bool> {
+    pub fn parse_timeout(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         let (wait, deadline) = &mut self.timeout;
-        match reader.ahead() {
+        match reader.peek_text() {
             "timeout" => {
-                reader.take();
-                *wait = reader.time("how long a client waits for an answer")?;
+                reader.next_token();
+                *wait = reader.duration("how long a client waits for an answer")?;
                 *deadline = (*deadline).max(*wait);
             }
             "deadline" => {
-                reader.take();
-                *deadline = reader.time("how long a client tries in all")?;
+                reader.next_token();
+                *deadline = reader.duration("how long a client tries in all")?;
             }
             _ => return Ok(false),
         }
@@ -90,8 +95,8 @@ impl Head {
 
 /// A cluster-level change. Nodes are identified by name, since they may have no machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Change {
-    Join(Newcomer),
+pub enum TopologyChange {
+    Join(JoiningNode),
     /// A simulated node receives an `AdminCommand` separately.
     Leave(Rc<str>),
     /// In hundredths. A simulated node receives an `AdminCommand` separately.
@@ -106,7 +111,7 @@ pub enum Change {
 
 /// Scenario features that can make wall clocks matter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Deeds {
+pub struct ScenarioActivity {
     /// Keys are deleted.
     pub deletes: bool,
     /// Keys migrate between nodes.
@@ -114,33 +119,33 @@ pub struct Deeds {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Newcomer {
+pub struct JoiningNode {
     /// Name within the cluster.
-    pub short: Rc<str>,
+    pub short_name: Rc<str>,
     /// Name as written in the scenario.
     pub name: Rc<str>,
     /// In hundredths.
     pub weight: u32,
-    pub votes: bool,
+    pub is_voter: bool,
 }
 
 /// An operation that a scenario issues through a client.
 #[derive(Clone, Debug)]
-pub enum Operation {
+pub enum ClientOperation {
     Get(Key),
     /// Write a key, or delete it.
     Put(Key, Value),
     /// An atomic batch with an optional mode; not every store supports it.
-    Call(Rc<[Op]>, Option<Way>),
+    Batch(Rc<[Op]>, Option<OperationMode>),
 }
 
 /// For labs without operation modes. Cannot be constructed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NoWay(());
+pub struct NoMode(());
 
 /// For labs without commands of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NoOrder {}
+pub enum NoCommand {}
 
 /// Runtime services available to a lab while it builds or changes a cluster.
 pub trait BuildContext {
@@ -148,26 +153,26 @@ pub trait BuildContext {
     /// The planted bugs that the scenario enables.
     fn bugs(&self) -> &[Bug];
     /// Observer to notify of long work that cannot be split into steps.
-    fn watch(&self) -> Watch;
+    fn watch(&self) -> BudgetRef;
     /// The node of the cluster with that short name.
-    fn find(&self, short: &str) -> Option<NodeId>;
-    fn of_role(&self, role: Role) -> Vec<NodeId>;
+    fn find(&self, short_name: &str) -> Option<NodeId>;
+    fn nodes_with_role(&self, role: Role) -> Vec<NodeId>;
     /// A node's rack and region.
-    fn site(&self, short: &str, name: &str) -> Place;
+    fn location(&self, short_name: &str, name: &str) -> FailureDomain;
     /// A node's name in its cluster.
     fn short_name(&self, node: NodeId) -> String;
     /// A node's name in the run.
-    fn full_name(&self, short: &str) -> String;
+    fn full_name(&self, short_name: &str) -> String;
     /// A node's initial weight.
-    fn weight(&self, short: &str) -> u32;
+    fn weight(&self, short_name: &str) -> u32;
     /// All keys that the scenario loads into the cluster.
     fn key_set(&self) -> KeySet;
     /// The first `limit` items that the scenario loads into the cluster.
-    fn items(&mut self, most: usize) -> Vec<Item>;
+    fn items(&mut self, limit: usize) -> Vec<Item>;
     /// The input of a placement analysis.
-    fn survey(&self) -> Given;
+    fn placement_input(&self) -> PlacementInput;
     /// Allocates a node ID. Machines must be installed in the same order.
-    fn enroll(&mut self, short: &str, role: Role) -> NodeId;
+    fn register_node(&mut self, short_name: &str, role: Role) -> NodeId;
     /// Adds a node's machine to the world, without starting it.
     fn install(&mut self, node: NodeId, config: Config);
     fn world(&mut self) -> &mut World<Process>;
@@ -235,94 +240,109 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     type Built: Clone + Debug;
     type Process: Lab;
     /// A per-operation mode, such as `by lease`.
-    type Way: Copy + Debug + PartialEq + Eq;
+    type Mode: Copy + Debug + PartialEq + Eq;
     /// A lab-specific command; see `LabInfo::commands`.
-    type Own: Clone + Debug + PartialEq + Eq;
+    type Command: Clone + Debug + PartialEq + Eq;
 
-    fn begins(word: &str) -> bool {
-        Self::Process::INFO.statements.iter().any(|(known, _)| *known == word)
+    fn declares_cluster(keyword: &str) -> bool {
+        Self::Process::INFO.statements.iter().any(|(known, _)| *known == keyword)
     }
 
     /// Parses the cluster statement after its keyword and name.
-    fn read(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Self, Head)>;
+    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)>;
 
     /// Parses one of `LabInfo::operation_modes`.
-    fn way(reader: &mut Reader<'_, '_>) -> Read<Self::Way> {
-        reader.refuse(String::from("There is one way only."))
+    fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Self::Mode> {
+        reader.fail(String::from("There is one way only."))
     }
 
     /// Parses a command after its keyword. An empty list of target nodes means all.
-    fn read_order(word: &str, reader: &mut Reader<'_, '_>) -> Read<(Vec<String>, Self::Own)> {
-        reader.refuse(alloc::format!("\"{word}\" is no order."))
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, Self::Command)> {
+        reader.fail(alloc::format!("\"{keyword}\" is no order."))
     }
 
     /// Translates a command into a request; `None` if it does not apply to the node.
     ///
     /// Called once per command and node, even if the node is down. Client-side state belongs in
     /// `Built`, which is checkpointed.
-    fn obey(
-        _: &Self::Own,
+    fn command_request(
+        _: &Self::Command,
         _: &mut Self::Built,
-        _: Site<'_, Self::Process>,
+        _: ClusterView<'_, Self::Process>,
         _: NodeId,
     ) -> Option<<Self::Process as Machine>::Request> {
         None
     }
 
     /// The reason why this cluster can never run the command, if any.
-    fn lacks(&self, _: &Self::Own) -> Option<String> {
+    fn unsupported_command(&self, _: &Self::Command) -> Option<String> {
         None
     }
 
     /// The reason why this cluster cannot use the mode, if any.
-    fn lacks_way(&self, _: Self::Way) -> Option<String> {
+    fn unsupported_mode(&self, _: Self::Mode) -> Option<String> {
         None
     }
 
     /// The session that runs the command, as in `t1: commit`. Such a command is a step: by default
     /// it runs one second after the previous step.
-    fn doer(_: &Self::Own) -> Option<&str> {
+    fn session(_: &Self::Command) -> Option<&str> {
         None
     }
 
-    fn give(_: &mut Self::Own, _: &str) {}
+    fn set_session(_: &mut Self::Command, _: &str) {}
 
     /// Names that the command introduces, other than nodes.
-    fn made(_: &Self::Own) -> Vec<&str> {
+    fn declared_objects(_: &Self::Command) -> Vec<&str> {
         Vec::new()
     }
 
     /// Nodes that the command takes as arguments, and whether each name must resolve to one node.
-    fn names(_: &Self::Own) -> (Vec<&str>, bool) {
+    fn referenced_nodes(_: &Self::Command) -> (Vec<&str>, bool) {
         (Vec::new(), false)
     }
 
     /// Whether the command restores (`true`) or changes (`false`) the initial state; `None` if
     /// neither. Lets the shrinker keep a change with its reversal. The callback resolves a name to
     /// short node names.
-    fn restores(_: &Self::Own, _: &Head, _: &dyn Fn(&str) -> Vec<String>) -> Option<bool> {
+    fn restores_initial_state(
+        _: &Self::Command,
+        _: &CommonConfig,
+        _: &dyn Fn(&str) -> Vec<String>,
+    ) -> Option<bool> {
         None
     }
 
     /// Checks limits shared with the scenario's other clusters of this lab.
-    fn check<'s>(&'s self, _: &mut Reader<'_, '_>, _: impl Iterator<Item = &'s Self>) -> Read<()> {
+    fn check<'s>(
+        &'s self,
+        _: &mut Reader<'_, '_>,
+        _: impl Iterator<Item = &'s Self>,
+    ) -> ParseResult<()> {
         Ok(())
     }
 
     /// A warning if the minimum and maximum clock drift, in parts per million, are unsafe for this
     /// cluster or the given modes.
-    fn strained(&self, _: (i32, i32), _: &mut dyn Iterator<Item = Self::Way>) -> Option<String> {
+    fn clock_drift_warning(
+        &self,
+        _: (i32, i32),
+        _: &mut dyn Iterator<Item = Self::Mode>,
+    ) -> Option<String> {
         None
     }
 
     /// The keywords that must follow these words of the cluster statement; empty if an option is
     /// next.
-    fn next(_: &[&str]) -> Vec<Entry> {
+    fn completions(_: &[&str]) -> Vec<KeywordDoc> {
         Vec::new()
     }
 
     /// Additional chapters of the language reference.
-    fn chapters() -> Vec<Chapter> {
+    fn chapters() -> Vec<ReferenceSection> {
         Vec::new()
     }
 
@@ -330,71 +350,79 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     fn build(&self, builder: &mut Builder<'_, Self::Process>) -> Self::Built;
 
     /// The node that holds the placement map or represents the cluster.
-    fn desk(built: &Self::Built) -> NodeId;
+    fn coordinator(built: &Self::Built) -> NodeId;
 
     /// The nodes onto which a key is preloaded, if any.
-    fn homes(_: &Self::Built, _: &Key) -> Owners {
+    fn initial_replicas(_: &Self::Built, _: &Key) -> Owners {
         Owners::NONE
     }
 
-    fn map(_: Site<'_, Self::Process>, _: &Self::Built) -> Option<MapFact> {
+    fn placement_view(_: ClusterView<'_, Self::Process>, _: &Self::Built) -> Option<PlacementView> {
         None
     }
 
-    fn find(_: Site<'_, Self::Process>, _: &Self::Built, _: &str) -> Option<Found> {
+    fn locate_key(
+        _: ClusterView<'_, Self::Process>,
+        _: &Self::Built,
+        _: &str,
+    ) -> Option<KeyLocation> {
         None
     }
 
     /// Updates metrics after a fault. A crash can lose the trace event of a write that is
     /// nonetheless durable. Network faults are reported for `NodeId::WORLD`.
-    fn harmed(
-        _: &mut <Self::Process as Lab>::Counts,
-        _: &Site<'_, Self::Process>,
+    fn record_fault(
+        _: &mut <Self::Process as Lab>::Metrics,
+        _: &ClusterView<'_, Self::Process>,
         _: NodeId,
         _: Fault,
     ) {
     }
 
     /// Copies the monitor's findings into the metrics after a lab event or a fault.
-    fn survey(
-        _: &mut <Self::Process as Lab>::Counts,
-        _: &<Self::Process as Lab>::Laws,
-        _: &Site<'_, Self::Process>,
+    fn sync_metrics(
+        _: &mut <Self::Process as Lab>::Metrics,
+        _: &<Self::Process as Lab>::Monitor,
+        _: &ClusterView<'_, Self::Process>,
     ) {
     }
 
     /// Records the time that a node spent processing a message.
-    fn worked(
-        _: &mut <Self::Process as Lab>::Counts,
+    fn record_processing(
+        _: &mut <Self::Process as Lab>::Metrics,
         _: &<Self::Process as Machine>::Message,
-        _: Span,
+        _: Duration,
         _: shardlab_base::Time,
     ) {
     }
 
     /// The reason why a goal is still pending; `None` if it was reached, was refused or does not
     /// apply.
-    fn waits(_: Site<'_, Self::Process>, _: &Self::Built, _: &Wish) -> Option<String> {
+    fn pending_reason(
+        _: ClusterView<'_, Self::Process>,
+        _: &Self::Built,
+        _: &CommandGoal,
+    ) -> Option<String> {
         None
     }
 
     /// The term in which a node leads or, with many groups, the number that it leads. The name
     /// `leader` resolves to the node with the highest value.
-    fn leads(_: &Self::Process) -> Option<u32> {
+    fn leader_term(_: &Self::Process) -> Option<u32> {
         None
     }
 
-    fn leads_group(_: &Self::Process, _: &str) -> Option<u32> {
+    fn group_leader_term(_: &Self::Process, _: &str) -> Option<u32> {
         None
     }
 
     /// Number of operations in a client's queue.
-    fn in_line(_: &Self::Process) -> u64 {
+    fn queued_count(_: &Self::Process) -> u64 {
         0
     }
 
     /// Short status labels to draw at a node.
-    fn signs(_: &Self::Process) -> Vec<String> {
+    fn badges(_: &Self::Process) -> Vec<String> {
         Vec::new()
     }
 
@@ -404,12 +432,18 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     }
 
     /// Writes items to a disk before the run starts.
-    fn lay(_: &mut <Self::Process as Machine>::Durable, _: &Rc<Batch>) {}
+    fn preload(_: &mut <Self::Process as Machine>::Durable, _: &Rc<Batch>) {}
 
-    fn change(&self, _: &Self::Built, _: &Change, _: &mut Builder<'_, Self::Process>) {}
+    fn apply_change(
+        &self,
+        _: &Self::Built,
+        _: &TopologyChange,
+        _: &mut Builder<'_, Self::Process>,
+    ) {
+    }
 
     /// Configuration for the client with this short name; `None` if the lab has no clients.
-    fn client(
+    fn client_config(
         &self,
         _: &str,
         _: &Self::Built,
@@ -419,14 +453,14 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     }
 
     /// The causal chain behind the client response with this sequence number; may be empty.
-    fn story_of(_: Past<'_>, _: u32) -> Vec<Step> {
+    fn explain_event(_: TraceView<'_>, _: u32) -> Vec<ExplanationStep> {
         Vec::new()
     }
 
     /// Returns `None` if the mutation does not apply to the message.
-    fn forge(
+    fn mutate_message(
         _: &<Self::Process as Machine>::Message,
-        _: &Forgery,
+        _: &MessageMutation,
     ) -> Option<<Self::Process as Machine>::Message> {
         None
     }
@@ -442,24 +476,24 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
     }
 
     /// Completed and total units of `prepare`.
-    fn preparing(_: &Self::Process) -> Option<(usize, usize)> {
+    fn prepare_progress(_: &Self::Process) -> Option<(usize, usize)> {
         None
     }
 
     /// Returns `None` if the command is unsupported.
-    fn order(_: &Order) -> Option<<Self::Process as Machine>::Request> {
+    fn admin_request(_: &AdminCommand) -> Option<<Self::Process as Machine>::Request> {
         None
     }
 
     /// Returns `None` if the operation is unsupported.
-    fn operate(_: &Operation) -> Option<<Self::Process as Machine>::Request> {
+    fn client_request(_: &ClientOperation) -> Option<<Self::Process as Machine>::Request> {
         None
     }
 }
 
 /// Properties of a cluster that depend on its options. The fixed ones are in [`super::LabInfo`].
 pub trait Capabilities {
-    fn elects(&self) -> bool {
+    fn has_leader(&self) -> bool {
         false
     }
 
@@ -468,12 +502,12 @@ pub trait Capabilities {
         false
     }
 
-    fn reads_wall(&self, _: &Head, _: Deeds) -> bool {
+    fn uses_wall_clock(&self, _: &CommonConfig, _: ScenarioActivity) -> bool {
         true
     }
 
     /// Initial named objects, other than nodes, that have metrics.
-    fn things(&self) -> Vec<&str> {
+    fn objects(&self) -> Vec<&str> {
         Vec::new()
     }
 
@@ -483,45 +517,45 @@ pub trait Capabilities {
     }
 
     /// Whether the cluster is active without commands, which makes it a nemesis target.
-    fn is_busy(&self) -> bool {
+    fn has_builtin_workload(&self) -> bool {
         false
     }
 
-    fn is_measured(&self, _is_alone: bool) -> bool {
-        self.is_busy()
+    fn shows_metrics_first(&self, _is_alone: bool) -> bool {
+        self.has_builtin_workload()
     }
 
     /// Whether the built-in workload reports the named client metric.
-    fn counts(&self, _: &str) -> bool {
+    fn reports_client_metric(&self, _: &str) -> bool {
         false
     }
 
     /// The reason why the configuration is unsafe, unless the matching planted bug is enabled.
-    fn flaw(&self, _: &[Bug]) -> Option<&'static str> {
+    fn misconfiguration(&self, _: &[Bug]) -> Option<&'static str> {
         None
     }
 
     /// The keyword of the lab or of its placement strategy.
-    fn word(&self, head: &Head) -> &'static str;
+    fn keyword(&self, common: &CommonConfig) -> &'static str;
 
     /// Initial node count.
-    fn nodes(&self, head: &Head) -> u32 {
-        head.nodes
+    fn nodes(&self, common: &CommonConfig) -> u32 {
+        common.nodes
     }
 
-    fn copies(&self, _: &Head) -> u32 {
+    fn preloaded_replicas(&self, _: &CommonConfig) -> u32 {
         0
     }
 
-    fn work(&self, _: &Head) -> Option<Work> {
+    fn placement_cost(&self, _: &CommonConfig) -> Option<PlacementCost> {
         None
     }
 
     /// Number of disks that may be lost at once; `None` if a nemesis does not apply.
-    fn bears(&self, head: &Head) -> Option<u32>;
+    fn tolerated_disk_losses(&self, common: &CommonConfig) -> Option<u32>;
 
     /// Time to re-replicate a lost disk; `None` without automatic repair.
-    fn heals(&self) -> Option<Span> {
+    fn repair_time(&self) -> Option<Duration> {
         None
     }
 

@@ -1,30 +1,30 @@
 //! Parses placement strategies and their options, for simulated clusters and placement analyses.
 
-use super::NODES_MAX;
-use super::setup::Head;
+use super::MAX_NODES;
+use super::setup::CommonConfig;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::hash::Family;
-use shardlab_base::text::Entry;
-use shardlab_base::text::reader::{Read, Reader};
+use shardlab_base::hash::HashFunction;
+use shardlab_base::text::KeywordDoc;
+use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
-use shardlab_placement::layered::{Cut, Level, PARTITIONS_MAX};
-use shardlab_placement::ring::Circle;
-use shardlab_placement::slots::Slotting;
+use shardlab_placement::layered::{MAX_PARTITIONS, PartitionLevel, PartitionMethod};
+use shardlab_placement::ring::HashSpace;
+use shardlab_placement::slots::SlotHash;
 use shardlab_placement::{Maglev, Strategy};
 
 /// These limits keep the browser responsive.
-const VNODES_MAX: u64 = 10_000;
-const POINTS_MAX: u64 = 500_000;
-const SLOTS_MAX: u64 = 65_536;
-const TABLE_MAX: u64 = 5_000_011;
+const MAX_VNODES: u64 = 10_000;
+const MAX_RING_POINTS: u64 = 500_000;
+const MAX_SLOTS: u64 = 65_536;
+const MAX_MAGLEV_SIZE: u64 = 5_000_011;
 /// Lower, because a simulated cluster rebuilds the table on every map change.
-const RUNNING_TABLE_MAX: u64 = 655_373;
-const VALUES_MAX: usize = 1_000;
+const MAX_SIMULATED_MAGLEV_SIZE: u64 = 655_373;
+const MAX_VALUES: usize = 1_000;
 
-pub const STRATEGIES: &[Entry] = &[
+pub const STRATEGIES: &[KeywordDoc] = &[
     ("ring", "the first node clockwise on a circle"),
     ("modulo", "the rest of a division by the number of nodes"),
     ("rendezvous", "the node with the highest score for the key"),
@@ -47,126 +47,133 @@ pub const STRATEGIES: &[Entry] = &[
 
 /// Parses node and strategy options. `parse_lab_option` is tried first and returns whether it
 /// consumed one. Only simulated clusters have replicas.
-pub fn options(
+pub fn parse_options(
     reader: &mut Reader<'_, '_>,
-    head: &mut Head,
-    runs: bool,
-    mut own: impl FnMut(&mut Reader<'_, '_>, &mut Head) -> Read<bool>,
-) -> Read<()> {
+    common: &mut CommonConfig,
+    is_simulated: bool,
+    mut parse_lab_option: impl FnMut(&mut Reader<'_, '_>, &mut CommonConfig) -> ParseResult<bool>,
+) -> ParseResult<()> {
     while reader.peek().is_some() {
-        if !own(reader, head)? && !special(reader, head)? {
-            number(reader, head, runs)?;
+        if !parse_lab_option(reader, common)? && !parse_keyword_option(reader, common)? {
+            parse_numeric_option(reader, common, is_simulated)?;
         }
         if !reader.accept(",") {
             break;
         }
     }
-    complete(reader, head)
+    finalize(reader, common)
 }
 
 /// The named strategy with its default parameters.
 #[must_use]
-pub fn named(word: &str) -> Option<Strategy> {
-    Some(match word {
+pub fn from_keyword(keyword: &str) -> Option<Strategy> {
+    Some(match keyword {
         "modulo" => Strategy::Modulo,
         "rendezvous" => Strategy::Rendezvous,
-        "skeleton" => Strategy::Skeleton { fan: 4 },
+        "skeleton" => Strategy::Skeleton { fanout: 4 },
         "jump" => Strategy::Jump,
-        "maglev" => Strategy::Maglev { size: Maglev::SIZE },
+        "maglev" => Strategy::Maglev { size: Maglev::DEFAULT_SIZE },
         "multiprobe" => Strategy::MultiProbe { probes: 21 },
-        "bounded" => Strategy::Bounded { vnodes: 128, over: 25 },
+        "bounded" => Strategy::Bounded { vnodes: 128, slack_percent: 25 },
         "anchor" => Strategy::Anchor { capacity: 0 },
-        "slots" => Strategy::Slots { count: 16_384, slotting: Slotting::Redis },
-        "logical" => Strategy::Slots { count: 1_000, slotting: Slotting::Even },
-        "range" => Strategy::Range { splits: Rc::from([]), each: 1, most: None },
+        "slots" => Strategy::Slots { count: 16_384, slotting: SlotHash::Redis },
+        "logical" => Strategy::Slots { count: 1_000, slotting: SlotHash::Even },
+        "range" => {
+            Strategy::Range { splits: Rc::from([]), ranges_per_node: 1, split_threshold: None }
+        }
         "list" => Strategy::List { values: Rc::from([]) },
         "layered" => Strategy::Layered { levels: Rc::from([]) },
         "directory" => Strategy::Directory,
-        "ketama" => Strategy::Ring { vnodes: 160, circle: Circle::Ketama },
-        "cassandra" => Strategy::Ring { vnodes: 1, circle: Circle::Cassandra },
-        "md5ring" => Strategy::Ring { vnodes: 128, circle: Circle::Md5 },
+        "ketama" => Strategy::Ring { vnodes: 160, space: HashSpace::Ketama },
+        "cassandra" => Strategy::Ring { vnodes: 1, space: HashSpace::Cassandra },
+        "md5ring" => Strategy::Ring { vnodes: 128, space: HashSpace::Md5 },
         "ring" => Strategy::ring(128),
         _ => return None,
     })
 }
 
-fn special(reader: &mut Reader<'_, '_>, spec: &mut Head) -> Read<bool> {
-    let laid = reader.peek_second().is_some_and(|token| token.raw == "at");
-    if laid && matches!(spec.strategy, Strategy::Ring { circle: Circle::Wide(_), .. }) {
-        spec.strategy = Strategy::Laid { points: Rc::from([]) };
+fn parse_keyword_option(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) -> ParseResult<bool> {
+    let is_explicit_point = reader.peek_second().is_some_and(|token| token.raw == "at");
+    if is_explicit_point
+        && matches!(spec.strategy, Strategy::Ring { space: HashSpace::Wide(_), .. })
+    {
+        spec.strategy = Strategy::ManualRing { points: Rc::from([]) };
     }
-    match (&mut spec.strategy, reader.ahead()) {
-        (Strategy::Laid { points }, _) if laid => {
+    match (&mut spec.strategy, reader.peek_text()) {
+        (Strategy::ManualRing { points }, _) if is_explicit_point => {
             let name = Rc::<str>::from(reader.word("the name of a node")?);
             reader.accept("at");
-            let share = reader.share("a place on the circle")?;
+            let share = reader.fraction("a place on the circle")?;
             let mut all = points.to_vec();
             all.push((
                 name,
                 ((u128::from(share) << 64) / 1_000_000).min(u128::from(u64::MAX)) as u64,
             ));
-            if all.len() > VALUES_MAX {
-                return reader.refuse(format!("There can be {VALUES_MAX} points."));
+            if all.len() > MAX_VALUES {
+                return reader.fail(format!("There can be {MAX_VALUES} points."));
             }
             *points = all.into();
         }
-        (Strategy::Ring { circle: circle @ (Circle::Wide(_) | Circle::Short(_)), .. }, "hash") => {
-            reader.take();
+        (
+            Strategy::Ring { space: circle @ (HashSpace::Wide(_) | HashSpace::Short(_)), .. },
+            "hash",
+        ) => {
+            reader.next_token();
             let known: Vec<(&str, &str)> =
-                Family::ALL.iter().map(|family| (family.name(), "")).collect();
-            let Some(token) = reader.take() else {
-                return reader.refuse(String::from("By which hash? Such as: hash murmur3"));
+                HashFunction::ALL.iter().map(|family| (family.name(), "")).collect();
+            let Some(token) = reader.next_token() else {
+                return reader.fail(String::from("By which hash? Such as: hash murmur3"));
             };
-            let Some(family) = Family::named(token.raw) else {
+            let Some(family) = HashFunction::from_name(token.raw) else {
                 return reader.unknown("hash", token, &known);
             };
             *circle = match circle {
-                Circle::Short(_) => Circle::Short(family),
-                _ => Circle::Wide(family),
+                HashSpace::Short(_) => HashSpace::Short(family),
+                _ => HashSpace::Wide(family),
             };
         }
-        (Strategy::Ring { circle: circle @ Circle::Cassandra, .. }, "random") => {
-            reader.take();
-            *circle = Circle::Random;
+        (Strategy::Ring { space: circle @ HashSpace::Cassandra, .. }, "random") => {
+            reader.next_token();
+            *circle = HashSpace::Random;
         }
         (Strategy::Range { splits, .. }, "split") => {
-            reader.take();
+            reader.next_token();
             reader.accept("at");
             let mut found: Vec<Rc<str>> = Vec::new();
             while reader.peek().is_some_and(|token| token.raw != ",") {
                 found.push(reader.text("a key, such as \"m\"")?.into());
-                if found.len() > VALUES_MAX {
-                    return reader.refuse(format!("There can be {VALUES_MAX} split points."));
+                if found.len() > MAX_VALUES {
+                    return reader.fail(format!("There can be {MAX_VALUES} split points."));
                 }
             }
             *splits = found.into();
         }
-        (Strategy::Range { most, .. }, "at") => {
-            reader.take();
+        (Strategy::Range { split_threshold: max_keys, .. }, "at") => {
+            reader.next_token();
             reader.accept("most");
-            *most = Some(reader.count("a number of keys", 2, 1_000_000)? as u32);
+            *max_keys = Some(reader.count("a number of keys", 2, 1_000_000)? as u32);
             reader.accept("keys");
         }
         (Strategy::List { values }, _) if !starts_with_digit(reader) => {
             let value = Rc::<str>::from(reader.text("a value, such as eu")?);
             if !reader.accept("on") {
-                return reader.refuse(String::from("A value is laid on a node so: eu on n1"));
+                return reader.fail(String::from("A value is laid on a node so: eu on n1"));
             }
             let node = Rc::<str>::from(reader.word("the name of a node")?);
             let mut all = values.to_vec();
             all.push((value, node));
-            if all.len() > VALUES_MAX {
-                return reader.refuse(format!("There can be {VALUES_MAX} values."));
+            if all.len() > MAX_VALUES {
+                return reader.fail(format!("There can be {MAX_VALUES} values."));
             }
             *values = all.into();
         }
         (Strategy::Layered { levels }, _) if !starts_with_digit(reader) => {
-            let level = level(reader, levels.len() as u32)?;
+            let level = parse_level(reader, levels.len() as u32)?;
             let mut all = levels.to_vec();
             all.push(level);
             let count = all.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
-            if count > PARTITIONS_MAX {
-                return reader.refuse(format!("There can be {PARTITIONS_MAX} partitions in all."));
+            if count > MAX_PARTITIONS {
+                return reader.fail(format!("There can be {MAX_PARTITIONS} partitions in all."));
             }
             *levels = all.into();
         }
@@ -176,97 +183,110 @@ fn special(reader: &mut Reader<'_, '_>, spec: &mut Head) -> Read<bool> {
 }
 
 fn starts_with_digit(reader: &Reader<'_, '_>) -> bool {
-    reader.ahead().starts_with(|letter: char| letter.is_ascii_digit())
+    reader.peek_text().starts_with(|letter: char| letter.is_ascii_digit())
         && reader.peek().is_some_and(|token| token.kind == TokenKind::Word)
 }
 
 /// `region by eu us ap`, `month from 2026-01 2026-02`, `user hash 4`
-fn level(reader: &mut Reader<'_, '_>, part: u32) -> Read<Level> {
+fn parse_level(reader: &mut Reader<'_, '_>, part: u32) -> ParseResult<PartitionLevel> {
     let column = Rc::<str>::from(reader.word("the name of a column")?);
-    let how = reader.word("by, from or hash")?;
-    let values = |reader: &mut Reader<'_, '_>| -> Read<Rc<[Rc<str>]>> {
+    let method = reader.word("by, from or hash")?;
+    let values = |reader: &mut Reader<'_, '_>| -> ParseResult<Rc<[Rc<str>]>> {
         let mut found: Vec<Rc<str>> = Vec::new();
         while reader.peek().is_some_and(|token| token.raw != ",") {
             found.push(reader.text("a value")?.into());
         }
-        if found.is_empty() || found.len() > VALUES_MAX {
-            return reader.refuse(format!("Here should be one to {VALUES_MAX} values."));
+        if found.is_empty() || found.len() > MAX_VALUES {
+            return reader.fail(format!("Here should be one to {MAX_VALUES} values."));
         }
         Ok(found.into())
     };
-    let cut = match how {
-        "by" => Cut::Values(values(reader)?),
+    let cut = match method {
+        "by" => PartitionMethod::Values(values(reader)?),
         "from" => {
             let mut sorted = values(reader)?.to_vec();
             sorted.sort();
             sorted.dedup();
-            Cut::From(sorted.into())
+            PartitionMethod::From(sorted.into())
         }
         "hash" => {
             reader.accept("into");
-            Cut::Hash(reader.count("a number of partitions", 1, 4_096)? as u32)
+            PartitionMethod::Hash(reader.count("a number of partitions", 1, 4_096)? as u32)
         }
         other => {
-            return reader.neither(other, &["by", "from", "hash"]);
+            return reader.fail_not_one_of(other, &["by", "from", "hash"]);
         }
     };
     let whole = &*column == "key";
-    Ok(Level { column, part: (!whole).then_some(part), cut })
+    Ok(PartitionLevel { column, part: (!whole).then_some(part), method: cut })
 }
 
 /// Effectively unbounded: each option checks its own range.
-const COUNT_MAX: u64 = 1 << 40;
+const MAX_COUNT: u64 = 1 << 40;
 
 /// `10 nodes`, `150 vnodes`, `21 probes` and so on.
-fn number(reader: &mut Reader<'_, '_>, spec: &mut Head, runs: bool) -> Read<()> {
-    if reader.ahead().ends_with('%') {
-        let share = reader.share("by how much a node may be above the mean")?;
+fn parse_numeric_option(
+    reader: &mut Reader<'_, '_>,
+    spec: &mut CommonConfig,
+    is_simulated: bool,
+) -> ParseResult<()> {
+    if reader.peek_text().ends_with('%') {
+        let share = reader.fraction("by how much a node may be above the mean")?;
         return match (&mut spec.strategy, reader.accept("over")) {
-            (Strategy::Bounded { over, .. }, true) => {
+            (Strategy::Bounded { slack_percent: over, .. }, true) => {
                 *over = (share / 10_000).max(1);
                 Ok(())
             }
-            _ => reader.refuse(String::from("What is this a share of? Such as: bounded, 25% over")),
+            _ => reader.fail(String::from("What is this a share of? Such as: bounded, 25% over")),
         };
     }
-    let count = reader.count("a number of nodes, vnodes or replicas", 0, COUNT_MAX)?;
-    let what = reader.ahead();
+    let count = reader.count("a number of nodes, vnodes or replicas", 0, MAX_COUNT)?;
+    let option = reader.peek_text();
     let limits = |low: u64, high: u64| match count {
         n if (low..=high).contains(&n) => Ok(n as u32),
-        _ => Err(format!("There can be {low} to {high} {what}.")),
+        _ => Err(format!("There can be {low} to {high} {option}.")),
     };
-    let set = match (what, &mut spec.strategy) {
-        ("nodes" | "node", _) => limits(1, NODES_MAX).map(|n| spec.nodes = n),
-        ("replicas" | "replica" | "copies", _) if runs => limits(1, 8).map(|n| spec.replicas = n),
+    let result = match (option, &mut spec.strategy) {
+        ("nodes" | "node", _) => limits(1, MAX_NODES).map(|n| spec.nodes = n),
+        ("replicas" | "replica" | "copies", _) if is_simulated => {
+            limits(1, 8).map(|n| spec.replicas = n)
+        }
         (
             "vnodes" | "vnode",
-            Strategy::Ring { vnodes, circle: Circle::Wide(_) | Circle::Short(_) | Circle::Md5 }
+            Strategy::Ring {
+                vnodes,
+                space: HashSpace::Wide(_) | HashSpace::Short(_) | HashSpace::Md5,
+            }
             | Strategy::Bounded { vnodes, .. },
-        ) => limits(1, VNODES_MAX).map(|n| *vnodes = n),
-        ("bits", Strategy::Ring { circle: circle @ (Circle::Wide(_) | Circle::Short(_)), .. }) => {
+        ) => limits(1, MAX_VNODES).map(|n| *vnodes = n),
+        (
+            "bits",
+            Strategy::Ring { space: circle @ (HashSpace::Wide(_) | HashSpace::Short(_)), .. },
+        ) => {
             match (count, *circle) {
-                (32, Circle::Wide(family)) => *circle = Circle::Short(family),
-                (64, Circle::Short(family)) => *circle = Circle::Wide(family),
+                (32, HashSpace::Wide(family)) => *circle = HashSpace::Short(family),
+                (64, HashSpace::Short(family)) => *circle = HashSpace::Wide(family),
                 (32 | 64, _) => {}
-                _ => return reader.refuse(String::from("A circle has 32 or 64 bits.")),
+                _ => return reader.fail(String::from("A circle has 32 or 64 bits.")),
             }
             Ok(())
         }
         ("slots", Strategy::Maglev { size }) => {
-            limits(7, if runs { RUNNING_TABLE_MAX } else { TABLE_MAX }).map(|n| *size = n)
+            limits(7, if is_simulated { MAX_SIMULATED_MAGLEV_SIZE } else { MAX_MAGLEV_SIZE })
+                .map(|n| *size = n)
         }
         ("slots" | "shards", Strategy::Slots { count, .. }) => {
-            limits(1, SLOTS_MAX).map(|n| *count = n)
+            limits(1, MAX_SLOTS).map(|n| *count = n)
         }
         ("probes", Strategy::MultiProbe { probes }) => limits(1, 1_000).map(|n| *probes = n),
-        ("children", Strategy::Skeleton { fan }) => limits(2, 64).map(|n| *fan = n),
+        ("children", Strategy::Skeleton { fanout: fan }) => limits(2, 64).map(|n| *fan = n),
         ("buckets", Strategy::Anchor { capacity }) => limits(1, 65_536).map(|n| *capacity = n),
-        ("ranges", Strategy::Range { each, .. }) => {
-            let set = limits(1, 1_000).map(|n| *each = n);
+        ("ranges", Strategy::Range { ranges_per_node: each, .. }) => {
+            let result = limits(1, 1_000).map(|n| *each = n);
             if reader.peek_second().is_some_and(|token| token.raw == "each") {
-                reader.take();
+                reader.next_token();
             }
-            set
+            result
         }
         ("vnodes" | "vnode", _) => Err(String::from("Only a ring has vnodes.")),
         ("replicas" | "replica" | "copies", _) => {
@@ -275,24 +295,24 @@ fn number(reader: &mut Reader<'_, '_>, spec: &mut Head, runs: bool) -> Read<()> 
         }
         (other, strategy) => Err(format!(
             "\"{other}\" is nothing that {} has. It has: {}.",
-            strategy.word(),
-            match runs {
-                true => known(strategy),
-                false => known(strategy).trim_end_matches(", replicas"),
+            strategy.keyword(),
+            match is_simulated {
+                true => option_hint(strategy),
+                false => option_hint(strategy).trim_end_matches(", replicas"),
             }
         )),
     };
-    reader.take();
-    match set {
+    reader.next_token();
+    match result {
         Ok(()) => Ok(()),
-        Err(message) => reader.refuse(message),
+        Err(message) => reader.fail(message),
     }
 }
 
 /// A strategy's options, for error messages.
-fn known(strategy: &Strategy) -> &'static str {
+fn option_hint(strategy: &Strategy) -> &'static str {
     match strategy {
-        Strategy::Ring { circle: Circle::Wide(_) | Circle::Short(_), .. } => {
+        Strategy::Ring { space: HashSpace::Wide(_) | HashSpace::Short(_), .. } => {
             "nodes, vnodes, 32 bits, hash murmur3, replicas"
         }
         Strategy::Bounded { .. } => "nodes, vnodes, 25% over",
@@ -309,9 +329,12 @@ fn known(strategy: &Strategy) -> &'static str {
 }
 
 /// Applies defaults and checks that depend on several options.
-fn complete(reader: &mut Reader<'_, '_>, spec: &mut Head) -> Read<()> {
+fn finalize(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) -> ParseResult<()> {
     let points = match &mut spec.strategy {
-        Strategy::Ring { vnodes, circle: Circle::Wide(_) | Circle::Short(_) | Circle::Md5 }
+        Strategy::Ring {
+            vnodes,
+            space: HashSpace::Wide(_) | HashSpace::Short(_) | HashSpace::Md5,
+        }
         | Strategy::Bounded { vnodes, .. } => u64::from(*vnodes),
         Strategy::Anchor { capacity } => {
             // By default, leave room for the cluster to double.
@@ -321,14 +344,14 @@ fn complete(reader: &mut Reader<'_, '_>, spec: &mut Head) -> Read<()> {
             1
         }
         Strategy::Layered { levels } if levels.is_empty() => {
-            return reader.refuse(String::from(
+            return reader.fail(String::from(
                 "By which columns? Such as: layered a: 4 nodes, region by eu us, user hash 4",
             ));
         }
         _ => 1,
     };
-    if u64::from(spec.nodes) * points > POINTS_MAX {
-        return reader.refuse(format!("A ring has at most {POINTS_MAX} points in all."));
+    if u64::from(spec.nodes) * points > MAX_RING_POINTS {
+        return reader.fail(format!("A ring has at most {MAX_RING_POINTS} points in all."));
     }
     Ok(())
 }
@@ -338,14 +361,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_strategy_has_a_word_and_an_unknown_word_is_no_ring() {
-        for (word, _) in STRATEGIES {
-            let strategy = named(word);
-            assert!(strategy.is_some(), "{word}");
-            assert_eq!(strategy == Some(Strategy::ring(128)), *word == "ring", "{word}");
+    fn only_known_keywords_name_strategies() {
+        for (keyword, _) in STRATEGIES {
+            let strategy = from_keyword(keyword);
+            assert!(strategy.is_some(), "{keyword}");
+            assert_eq!(strategy == Some(Strategy::ring(128)), *keyword == "ring", "{keyword}");
         }
-        for word in ["", "rings", "raft", "ids", "place"] {
-            assert_eq!(named(word), None, "{word}");
+        for keyword in ["", "rings", "raft", "ids", "place"] {
+            assert_eq!(from_keyword(keyword), None, "{keyword}");
         }
     }
 }

@@ -8,30 +8,30 @@
 
 pub mod histogram;
 pub mod ledger;
-pub mod overwritten;
 pub mod peaks;
 pub mod series;
+pub mod write_history;
 
 use alloc::collections::BTreeMap;
 pub use histogram::Histogram;
-pub use ledger::Ledger;
+pub use ledger::ReplicaLedger;
 pub use peaks::Peaks;
-pub use series::{Series, Stretch};
+pub use series::{Series, SeriesBucket};
 use shardlab_base::NodeId;
 
 /// State shared by all metric collectors of a cluster.
 #[derive(Clone, Debug, Default)]
-pub struct Common {
-    pub ledger: Ledger,
+pub struct CommonMetrics {
+    pub ledger: ReplicaLedger,
     pub series: Series,
     /// Current membership of the nodes that joined or left after the start.
-    pub belongs: BTreeMap<NodeId, bool>,
+    pub membership: BTreeMap<NodeId, bool>,
     /// Number of times each node's process has terminated.
-    pub ended: BTreeMap<NodeId, u32>,
+    pub process_exits: BTreeMap<NodeId, u32>,
     /// A write from the current event that counts as acknowledged although no client will learn its
     /// version.
-    pub untold: Option<shardlab_storage::Item>,
-    pub changed_at: Option<u32>,
-    pub lost_at: Option<u32>,
-    pub unavailable_at: Option<u32>,
+    pub implicit_ack: Option<shardlab_storage::Item>,
+    pub last_rebalance_seq: Option<u32>,
+    pub first_lost_seq: Option<u32>,
+    pub first_unavailable_seq: Option<u32>,
 }

@@ -6,38 +6,38 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 
 /// Buckets per run: few enough that each has sufficient samples for percentiles.
-pub const STRETCHES: u64 = 96;
+pub const CHART_BUCKETS: u64 = 96;
 
 /// Copy-on-write per node, so checkpoints share unchanged data.
 #[derive(Clone, Debug, Default)]
 pub struct Peaks {
-    stretch: u64,
+    bucket_micros: u64,
     nodes: BTreeMap<NodeId, Rc<Vec<u32>>>,
 }
 
 impl Peaks {
     #[must_use]
     pub fn new(end: Time) -> Self {
-        Self { stretch: end.0.div_ceil(STRETCHES).max(1), nodes: BTreeMap::new() }
+        Self { bucket_micros: end.0.div_ceil(CHART_BUCKETS).max(1), nodes: BTreeMap::new() }
     }
 
-    pub fn see(&mut self, node: NodeId, now: Time, much: u32) {
-        let place = (now.0 / self.stretch.max(1)).min(STRETCHES) as usize;
-        let own = self.nodes.entry(node).or_default();
-        if own.get(place).is_some_and(|most| *most >= much) {
+    pub fn record(&mut self, node: NodeId, now: Time, value: u32) {
+        let index = (now.0 / self.bucket_micros.max(1)).min(CHART_BUCKETS) as usize;
+        let buckets = self.nodes.entry(node).or_default();
+        if buckets.get(index).is_some_and(|peak| *peak >= value) {
             return;
         }
-        let own = Rc::make_mut(own);
-        if own.len() <= place {
-            own.resize(place + 1, 0);
+        let buckets = Rc::make_mut(buckets);
+        if buckets.len() <= index {
+            buckets.resize(index + 1, 0);
         }
-        own[place] = much;
+        buckets[index] = value;
     }
 
     /// One peak per bucket; empty if nothing was recorded.
     #[must_use]
-    pub fn of(&self, node: NodeId) -> &[u32] {
-        self.nodes.get(&node).map_or(&[], |own| own)
+    pub fn for_node(&self, node: NodeId) -> &[u32] {
+        self.nodes.get(&node).map_or(&[], |buckets| buckets)
     }
 }
 
@@ -46,13 +46,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_stretch_keeps_its_most() {
+    fn keeps_maximum_per_bucket() {
         let mut peaks = Peaks::new(Time(96_000));
-        for (at, much) in [(10, 3), (20, 7), (30, 5), (2_500, 1), (400_000, 2)] {
-            peaks.see(NodeId(4), Time(at), much);
+        for (at, value) in [(10, 3), (20, 7), (30, 5), (2_500, 1), (400_000, 2)] {
+            peaks.record(NodeId(4), Time(at), value);
         }
-        let own = peaks.of(NodeId(4));
-        assert_eq!((&own[..4], own.len(), own[96]), (&[7, 0, 1, 0][..], 97, 2));
-        assert!(peaks.of(NodeId(1)).is_empty());
+        let buckets = peaks.for_node(NodeId(4));
+        assert_eq!((&buckets[..4], buckets.len(), buckets[96]), (&[7, 0, 1, 0][..], 97, 2));
+        assert!(peaks.for_node(NodeId(1)).is_empty());
     }
 }

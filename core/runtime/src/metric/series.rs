@@ -1,17 +1,17 @@
 //! Counters and gauges in equal time buckets.
 
 use alloc::vec::Vec;
-use shardlab_base::{Span, Time};
+use shardlab_base::{Duration, Time};
 
-pub const STRETCHES: u64 = 240;
+pub const SERIES_BUCKETS: u64 = 240;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Stretch {
-    pub good: u32,
+pub struct SeriesBucket {
+    pub succeeded: u32,
     /// Operations with no response or a wrong result.
-    pub bad: u32,
+    pub failed: u32,
     /// Included in `failed` and in the latency totals.
-    pub wrong: u32,
+    pub wrong_results: u32,
     /// Peak number of unavailable keys.
     pub unavailable: u32,
     /// Bytes streamed between nodes.
@@ -24,41 +24,46 @@ pub struct Stretch {
     pub elections: u32,
     /// Log entries known to be committed.
     pub committed: u64,
-    pub log: u64,
+    pub max_log_len: u64,
 }
 
 /// Buckets from time zero up to the latest recorded event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Series {
-    stretch: u64,
-    stretches: Vec<Stretch>,
+    bucket_micros: u64,
+    buckets: Vec<SeriesBucket>,
 }
 
 impl Series {
     #[must_use]
     pub fn new(end: Time) -> Self {
-        Self { stretch: end.0.div_ceil(STRETCHES).max(1), stretches: Vec::new() }
+        Self { bucket_micros: end.0.div_ceil(SERIES_BUCKETS).max(1), buckets: Vec::new() }
     }
 
     #[must_use]
-    pub fn stretch(&self) -> Span {
-        Span(self.stretch)
+    pub fn bucket_width(&self) -> Duration {
+        Duration(self.bucket_micros)
     }
 
     #[must_use]
-    pub fn stretches(&self) -> &[Stretch] {
-        &self.stretches
+    pub fn buckets(&self) -> &[SeriesBucket] {
+        &self.buckets
     }
 
     /// The bucket containing `time`, created along with any earlier ones if needed.
-    pub fn at(&mut self, moment: Time) -> &mut Stretch {
-        let place = (moment.0 / self.stretch).min(STRETCHES) as usize;
-        while self.stretches.len() <= place {
+    pub fn bucket_mut(&mut self, time: Time) -> &mut SeriesBucket {
+        let index = (time.0 / self.bucket_micros).min(SERIES_BUCKETS) as usize;
+        while self.buckets.len() <= index {
             // Gauges carry over; counters start at zero.
-            let last = self.stretches.last().copied().unwrap_or_default();
-            let Stretch { unavailable, committed, log, .. } = last;
-            self.stretches.push(Stretch { unavailable, committed, log, ..Stretch::default() });
+            let last = self.buckets.last().copied().unwrap_or_default();
+            let SeriesBucket { unavailable, committed, max_log_len, .. } = last;
+            self.buckets.push(SeriesBucket {
+                unavailable,
+                committed,
+                max_log_len,
+                ..SeriesBucket::default()
+            });
         }
-        &mut self.stretches[place]
+        &mut self.buckets[index]
     }
 }

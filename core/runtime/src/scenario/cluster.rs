@@ -1,36 +1,46 @@
 //! Parses cluster declarations.
 
-use super::command::{ClusterSpec, Scenario};
+use super::ast::{ClusterSpec, Scenario};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::reader::{Read, Reader};
+use shardlab_base::text::reader::{ParseResult, Reader};
 
 /// Reads `ring a: 4 nodes, 150 vnodes`, `place a: ring, 10 nodes, 150 vnodes` or `ids a: ulid, 3 nodes`.
-pub(super) fn cluster(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<()> {
-    let word = reader.word("a strategy")?;
+pub(super) fn parse_cluster(
+    reader: &mut Reader<'_, '_>,
+    scenario: &mut Scenario,
+) -> ParseResult<()> {
+    let keyword = reader.word("a strategy")?;
     let named = reader.peek_second().is_some_and(|token| token.raw == ":");
     let name = if named { String::from(reader.word("a name")?) } else { String::new() };
     reader.accept(":");
-    let Some(lab) = scenario.labs.declared_by(word) else {
-        return reader.refuse(format!("There is no kind of cluster \"{word}\"."));
+    let Some(lab) = scenario.labs.declared_by(keyword) else {
+        return reader.fail(format!("There is no kind of cluster \"{keyword}\"."));
     };
-    let (what, most) = (lab.info.plural, lab.info.max_clusters);
+    let (plural, limit) = (lab.info.plural, lab.info.max_clusters);
     let all = || scenario.clusters.iter();
-    if all().filter(|other| other.kind.lab().plural == what).count() == most {
-        return reader.refuse(format!("A scenario has at most {most} {what}."));
+    if all().filter(|other| other.kind.lab().plural == plural).count() == limit {
+        return reader.fail(format!("A scenario has at most {limit} {plural}."));
     }
-    if scenario.parties().any(|other| other == name) {
-        let line =
-            lab.info.examples.iter().find(|(other, _)| *other == word).map_or("", |(_, line)| line);
-        let such = line.trim_start_matches(word).trim_start();
-        return reader.refuse(match name.is_empty() {
-            true => format!("Two {what} need names: {word} a: {}", such.trim_start_matches("a: ")),
+    if scenario.cluster_names().any(|other| other == name) {
+        let line = lab
+            .info
+            .examples
+            .iter()
+            .find(|(other, _)| *other == keyword)
+            .map_or("", |(_, line)| line);
+        let example = line.trim_start_matches(keyword).trim_start();
+        return reader.fail(match name.is_empty() {
+            true => format!(
+                "Two {plural} need names: {keyword} a: {}",
+                example.trim_start_matches("a: ")
+            ),
             false => format!("Something is called \"{name}\" already."),
         });
     }
-    let (kind, head) = (lab.parse_cluster)(word, reader)?;
+    let (kind, common) = (lab.parse_cluster)(keyword, reader)?;
     kind.check(reader, &Vec::from_iter(all().map(|other| &other.kind)))?;
-    scenario.add(ClusterSpec { name, kind, head });
+    scenario.add_cluster(ClusterSpec { name, kind, common });
     Ok(())
 }

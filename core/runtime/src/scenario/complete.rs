@@ -1,23 +1,23 @@
 //! Syntax highlighting and completion.
 
 use super::check::known_names;
-use super::parse::{TEXT_MAX, parse};
-use super::word::{
-    DISK_OPTIONS, Entry, MOODS, NODE_OPTIONS, OPERATIONS, TRAFFIC_OPTIONS, events, further,
-    invariants, metrics, verbs,
+use super::keywords::{
+    DISK_OPTIONS, KeywordDoc, NODE_OPTIONS, OPERATIONS, QUANTIFIERS, TRAFFIC_OPTIONS, events,
+    invariants, metric_suffixes, metrics, statement_keywords,
 };
+use super::parse::{MAX_SOURCE_BYTES, parse};
 use crate::lab::Registry;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::quantity::quantity;
 use shardlab_base::text::reader::range;
-use shardlab_base::text::token::{RAW_WORDS, TokenKind, lines};
+use shardlab_base::text::token::{RAW_KEYWORDS, TokenKind, lines};
 
 /// A candidate that replaces the bytes `start..end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Completion {
     pub word: String,
-    pub note: String,
+    pub description: String,
     pub start: u32,
     pub end: u32,
 }
@@ -25,18 +25,18 @@ pub struct Completion {
 /// Byte ranges with their CSS classes, such as `word-verb`.
 #[must_use]
 pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
-    let mut marks = Vec::new();
-    if text.len() > TEXT_MAX {
-        return marks;
+    let mut highlights = Vec::new();
+    if text.len() > MAX_SOURCE_BYTES {
+        return highlights;
     }
     let names = known_names(&parse(labs, text).0);
-    let verbs = Vec::from_iter(verbs(labs));
+    let verbs = Vec::from_iter(statement_keywords(labs));
     for line in lines(text) {
         for (at, token) in line.tokens.iter().enumerate() {
-            let known = |words: &[Entry]| words.iter().any(|(word, _)| *word == token.raw);
+            let known = |words: &[KeywordDoc]| words.iter().any(|(word, _)| *word == token.raw);
             let kind = match token.kind {
                 TokenKind::Text => "word-text",
-                TokenKind::Mark => "word-mark",
+                TokenKind::Punct => "word-mark",
                 TokenKind::Word if quantity(token.raw).is_some() || range(token.raw).is_some() => {
                     "word-number"
                 }
@@ -44,49 +44,49 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
                 TokenKind::Word if names.contains(token.raw) => "word-name",
                 TokenKind::Word => "word-word",
             };
-            marks.push((token.start, token.end(), kind));
-            if at == 0 && RAW_WORDS.contains(&token.raw) {
+            highlights.push((token.start, token.end(), kind));
+            if at == 0 && RAW_KEYWORDS.contains(&token.raw) {
                 let end = text[token.end() as usize..]
                     .find('\n')
                     .map_or(text.len(), |length| token.end() as usize + length);
-                marks.push((token.end(), end as u32, "word-text"));
+                highlights.push((token.end(), end as u32, "word-text"));
             }
         }
     }
-    for (start, end) in comments(text) {
-        marks.push((start, end, "word-comment"));
+    for (start, end) in comment_spans(text) {
+        highlights.push((start, end, "word-comment"));
     }
-    marks.sort();
-    marks
+    highlights.sort();
+    highlights
 }
 
-fn comments(text: &str) -> Vec<(u32, u32)> {
-    let mut places = Vec::new();
+fn comment_spans(text: &str) -> Vec<(u32, u32)> {
+    let mut spans = Vec::new();
     let mut start = 0;
     for line in text.split('\n') {
-        let raw = RAW_WORDS.iter().any(|word| line.starts_with(word));
+        let raw = RAW_KEYWORDS.iter().any(|word| line.starts_with(word));
         let mut quoted = false;
         let mut before = ' ';
-        for (at, letter) in line.char_indices() {
-            match letter {
+        for (at, ch) in line.char_indices() {
+            match ch {
                 '"' => quoted = !quoted,
                 '#' if !quoted
                     && !raw
                     && (before.is_whitespace() || ",|=<>:\"".contains(before)) =>
                 {
-                    places.push(((start + at) as u32, (start + line.len()) as u32));
+                    spans.push(((start + at) as u32, (start + line.len()) as u32));
                     break;
                 }
                 _ => {}
             }
-            before = letter;
+            before = ch;
         }
         start += line.len() + 1;
     }
-    places
+    spans
 }
 
-fn bare(word: &str) -> &str {
+fn strip_subject(word: &str) -> &str {
     word.split('(').next().unwrap_or(word)
 }
 
@@ -97,7 +97,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     while !text.is_char_boundary(cursor) {
         cursor -= 1;
     }
-    if text.len() > TEXT_MAX {
+    if text.len() > MAX_SOURCE_BYTES {
         return Vec::new();
     }
     let line_start = text[..cursor].rfind('\n').map_or(0, |at| at + 1);
@@ -105,13 +105,17 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     let word_start = before.rfind(|c: char| c.is_whitespace() || ",|(\"".contains(c));
     let word_start = line_start + word_start.map_or(0, |at| at + 1);
     let typed = &text[word_start..cursor];
-    let head: Vec<&str> = text[line_start..word_start].split_whitespace().collect();
+    let preceding: Vec<&str> = text[line_start..word_start].split_whitespace().collect();
     let scenario = parse(labs, text).0;
     let mut words: Vec<(String, String)> = Vec::new();
-    let mut offer = |entries: &[Entry]| {
-        words.extend(entries.iter().map(|(word, note)| (String::from(*word), String::from(*note))));
+    let mut offer = |entries: &[KeywordDoc]| {
+        words.extend(
+            entries
+                .iter()
+                .map(|(word, description)| (String::from(*word), String::from(*description))),
+        );
     };
-    let starts = match head.as_slice() {
+    let at_command_start = match preceding.as_slice() {
         [] | ["at" | "after", _] => true,
         ["every", _, rest @ ..] => rest.len() % 2 == 0,
         ["when", .., last] => events(labs).any(|(event, _)| event == *last) || *last == "again",
@@ -122,17 +126,19 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
             words.push((name, String::from("a node, a client or a group of this scenario")));
         }
     };
-    let lab = head.first().and_then(|word| labs.declared_by(word));
-    let required = lab.map(|lab| (lab.complete)(&head[1..])).unwrap_or_default();
-    match head.as_slice() {
-        _ if starts => offer(&Vec::from_iter(verbs(labs))),
-        ["expect", rest @ ..] if rest.iter().all(|word| MOODS.iter().any(|(m, _)| m == word)) => {
-            offer(MOODS);
+    let lab = preceding.first().and_then(|word| labs.declared_by(word));
+    let required = lab.map(|lab| (lab.complete)(&preceding[1..])).unwrap_or_default();
+    match preceding.as_slice() {
+        _ if at_command_start => offer(&Vec::from_iter(statement_keywords(labs))),
+        ["expect", rest @ ..]
+            if rest.iter().all(|word| QUANTIFIERS.iter().any(|(m, _)| m == word)) =>
+        {
+            offer(QUANTIFIERS);
             offer(&Vec::from_iter(invariants(labs)));
             offer(&Vec::from_iter(metrics(labs)));
         }
-        ["expect", .., words] if further(labs, bare(words)).next().is_some() => {
-            offer(&further(labs, bare(words)).collect::<Vec<Entry>>());
+        ["expect", .., words] if metric_suffixes(labs, strip_subject(words)).next().is_some() => {
+            offer(&metric_suffixes(labs, strip_subject(words)).collect::<Vec<KeywordDoc>>());
         }
         ["bug"] => offer(&Vec::from_iter(labs.bugs())),
         _ if !required.is_empty() => offer(&required),
@@ -157,7 +163,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
             offer(NODE_OPTIONS);
             names(&mut words);
         }
-        [.., "by"] if head.iter().any(|word| word.ends_with(':')) => {
+        [.., "by"] if preceding.iter().any(|word| word.ends_with(':')) => {
             offer(&Vec::from_iter(labs.keywords(|lab| lab.operation_modes)));
         }
         [.., client] if client.ends_with(':') => offer(OPERATIONS),
@@ -172,6 +178,11 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     words.truncate(40);
     words
         .into_iter()
-        .map(|(word, note)| Completion { word, note, start: word_start as u32, end: cursor as u32 })
+        .map(|(word, description)| Completion {
+            word,
+            description,
+            start: word_start as u32,
+            end: cursor as u32,
+        })
         .collect()
 }

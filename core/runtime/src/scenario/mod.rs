@@ -15,38 +15,39 @@
 //! Invariant: neither panics or takes more than linear time, and valid statements run even if
 //! others have errors.
 
-pub mod book;
+pub mod ast;
 pub mod check;
 mod clock;
 pub mod cluster;
-pub mod command;
 pub mod complete;
-mod effect;
+pub mod cost;
 pub mod expectation;
+pub mod header;
 pub mod interleave;
+pub mod keywords;
 pub mod link;
 pub mod nemesis;
+mod no_effect;
 pub mod operation;
 pub mod parse;
+pub mod parse_command;
 pub mod print;
-pub mod replicas;
+pub mod reference;
+pub mod replica_groups;
 pub mod rewrite;
 pub mod table;
 pub mod vary;
-pub mod verb;
-pub mod word;
-pub mod work;
-pub mod world;
 
-pub use command::{
-    Claim, ClusterSpec, Command, Comparison, Expectation, Expected, LoadSource, LoadSpec,
-    MetricName, Mood, OwnOrder, Scenario, SiteSpec, Statement, Subject, TrafficSpec, When,
+pub use ast::{
+    Assertion, ClusterSpec, Command, Comparison, Expectation, Expected, LoadSource, LoadSpec,
+    LocationSpec, MetricName, Scenario, Statement, Subject, TargetedCommand, TemporalQuantifier,
+    TrafficSpec, When,
 };
 pub use complete::{Completion, complete, highlight};
+pub use cost::MAX_PLACEMENT_COST;
 pub use interleave::Interleavings;
-pub use link::{LinkError, link_of, text_of};
+pub use link::{LinkError, decode_link, encode_link};
 pub use parse::parse;
 pub use print::print;
-pub use rewrite::{Edit, rewritten};
+pub use rewrite::{Edit, apply_edit};
 pub use shardlab_base::text::Diagnostic;
-pub use work::WORK_MAX;

@@ -4,160 +4,160 @@
 //! 1.204s crash n3`, so a fault schedule can be read, edited and shrunk. Outages are healed by the
 //! time the nemesis ends.
 
-mod day;
-mod idle;
-mod prey;
+mod schedule;
+mod targets;
+mod warnings;
 
-pub(super) use idle::remarks;
+pub(super) use warnings::check_faults;
 
+use super::ast::{Command, Scenario, Statement};
 use super::check::LEADER;
-use super::command::{Command, Scenario, Statement};
+use super::keywords::NEMESIS_FAULTS;
 use super::parse::parse;
-use super::word::CALAMITIES;
 use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use day::lines;
-use prey::Prey;
+use schedule::generate_schedule;
 use shardlab_base::text::quantity::Unit;
-use shardlab_base::text::reader::{Read, Reader, range};
-use shardlab_base::{Span, Time};
+use shardlab_base::text::reader::{ParseResult, Reader, range};
+use shardlab_base::{Duration, Time};
+use targets::NemesisTargets;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NemesisSpec {
     /// Fault keywords.
-    pub calamities: Vec<&'static str>,
+    pub faults: Vec<&'static str>,
     /// Minimum and maximum time between faults.
-    pub every: (Span, Span),
+    pub interval: (Duration, Duration),
     /// Minimum and maximum duration of a fault.
-    pub lasting: (Span, Span),
+    pub duration: (Duration, Duration),
     pub from: Time,
     pub until: Time,
     /// Each eligible fault hits the current leader with probability 1/2.
-    pub aims: bool,
+    pub targets_leader: bool,
 }
 
-const CALAMITIES_MAX: usize = 2_000;
+const MAX_FAULTS: usize = 2_000;
 
 /// Keyword for a random subset of fault kinds.
 const MIX: &str = "mix";
 
 /// Reads `nemesis crash cut, every 500ms..2s, lasting 200ms..3s, from 1s, until 20s`.
-pub(super) fn nemesis(reader: &mut Reader<'_, '_>) -> Read<Command> {
-    reader.take();
+pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command> {
+    reader.next_token();
     let mut spec = NemesisSpec {
-        calamities: Vec::new(),
-        every: (Span::millis(500), Span::seconds(2)),
-        lasting: (Span::millis(200), Span::seconds(3)),
+        faults: Vec::new(),
+        interval: (Duration::millis(500), Duration::seconds(2)),
+        duration: (Duration::millis(200), Duration::seconds(3)),
         from: Time(1_000_000),
         until: Time(20_000_000),
-        aims: false,
+        targets_leader: false,
     };
     while let Some(token) = reader.peek() {
         match token.raw {
             "," => {
-                reader.take();
+                reader.next_token();
             }
             "every" => {
-                reader.take();
-                spec.every = spans(reader)?;
-                if spec.every.0 < Span::millis(1) {
-                    return reader.refuse(String::from("It acts no more often than every 1ms."));
+                reader.next_token();
+                spec.interval = parse_duration_range(reader)?;
+                if spec.interval.0 < Duration::millis(1) {
+                    return reader.fail(String::from("It acts no more often than every 1ms."));
                 }
             }
             "lasting" => {
-                reader.take();
-                spec.lasting = spans(reader)?;
+                reader.next_token();
+                spec.duration = parse_duration_range(reader)?;
             }
             "from" => {
-                reader.take();
-                spec.from = Time(reader.time("when it begins")?.0);
+                reader.next_token();
+                spec.from = Time(reader.duration("when it begins")?.0);
             }
             "aim" => {
-                reader.take();
+                reader.next_token();
                 if !reader.accept(LEADER) {
-                    return reader.refuse(String::from("It aims at the leader: aim leader"));
+                    return reader.fail(String::from("It aims at the leader: aim leader"));
                 }
-                spec.aims = true;
+                spec.targets_leader = true;
             }
             "until" => {
-                reader.take();
-                spec.until = Time(reader.time("when all is mended")?.0);
+                reader.next_token();
+                spec.until = Time(reader.duration("when all is mended")?.0);
             }
             raw => {
-                reader.take();
-                match CALAMITIES.iter().find(|(word, _)| *word == raw) {
-                    Some((word, _)) => spec.calamities.push(word),
-                    None => return reader.unknown("calamity", token, CALAMITIES),
+                reader.next_token();
+                match NEMESIS_FAULTS.iter().find(|(word, _)| *word == raw) {
+                    Some((word, _)) => spec.faults.push(word),
+                    None => return reader.unknown("calamity", token, NEMESIS_FAULTS),
                 }
             }
         }
     }
-    if spec.calamities.is_empty() {
+    if spec.faults.is_empty() {
         let message = "What does it do? Such as: nemesis crash cut, every 500ms..2s, until 20s";
-        return reader.refuse(String::from(message));
+        return reader.fail(String::from(message));
     }
     if spec.from >= spec.until {
-        let (from, until) = (Span(spec.from.0), Span(spec.until.0));
-        return reader
-            .refuse(format!("It begins at {from} and ends at {until}, which is no later."));
+        let (from, until) = (Duration(spec.from.0), Duration(spec.until.0));
+        return reader.fail(format!("It begins at {from} and ends at {until}, which is no later."));
     }
     Ok(Command::Nemesis(spec))
 }
 
-fn spans(reader: &mut Reader<'_, '_>) -> Read<(Span, Span)> {
-    let ahead = reader.ahead();
+fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, Duration)> {
+    let ahead = reader.peek_text();
     if let Some((low, high)) = range(ahead) {
-        reader.take();
+        reader.next_token();
         if low.unit != Unit::Time || high.unit != Unit::Time || low.millionths < 0 {
-            return reader.refuse(format!("{ahead} are no times, such as 500ms..2s."));
+            return reader.fail(format!("{ahead} are no times, such as 500ms..2s."));
         }
         if low.millionths > high.millionths {
             let message = "A range begins with its shorter end, such as 500ms..2s.";
-            return reader.refuse(String::from(message));
+            return reader.fail(String::from(message));
         }
-        let span = |millionths: i64| Span(u64::try_from(millionths).unwrap_or(0));
-        return Ok((span(low.millionths), span(high.millionths)));
+        let duration = |millionths: i64| Duration(u64::try_from(millionths).unwrap_or(0));
+        return Ok((duration(low.millionths), duration(high.millionths)));
     }
-    let span = reader.time("a range such as 500ms..2s, or one time")?;
-    Ok((span, span))
+    let duration = reader.duration("a range such as 500ms..2s, or one time")?;
+    Ok((duration, duration))
 }
 
 /// Appends the statements that each nemesis generates.
-pub(super) fn unfold(scenario: &mut Scenario) {
-    let prey = Prey::of(scenario);
-    let mut unfolded: Vec<Statement> = Vec::new();
+pub(super) fn expand(scenario: &mut Scenario) {
+    let targets = NemesisTargets::of(scenario);
+    let mut expanded: Vec<Statement> = Vec::new();
     for (number, statement) in (0..).zip(&scenario.statements) {
-        let Command::Nemesis(spec) = &statement.what else { continue };
-        let text = lines(spec, scenario.seed, number, &prey).join("\n");
+        let Command::Nemesis(spec) = &statement.command else { continue };
+        let text = generate_schedule(spec, scenario.seed, number, &targets).join("\n");
         let (parsed, _) = parse(scenario.labs, &text);
-        unfolded.extend(parsed.statements.into_iter().map(|unfolded| Statement {
+        expanded.extend(parsed.statements.into_iter().map(|expanded| Statement {
             span: statement.span,
             line: statement.line,
-            ..unfolded
+            ..expanded
         }));
     }
-    scenario.statements.extend(unfolded);
+    scenario.statements.extend(expanded);
 }
 
 /// The source with each nemesis replaced by its statements; `None` if there is no nemesis.
 #[must_use]
-pub fn written_out(labs: Registry, text: &str) -> Option<String> {
+pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
     let (scenario, _) = parse(labs, text);
-    let prey = Prey::of(&scenario);
+    let targets = NemesisTargets::of(&scenario);
     let mut out = String::with_capacity(text.len() * 2);
     let mut found = false;
-    for (place, line) in (1..).zip(text.lines()) {
-        let here =
-            (0..).zip(&scenario.statements).find_map(|(number, statement)| match &statement.what {
-                Command::Nemesis(spec) if statement.line == place => Some((number, spec)),
+    for (line_number, line) in (1..).zip(text.lines()) {
+        let nemesis = (0..).zip(&scenario.statements).find_map(|(number, statement)| {
+            match &statement.command {
+                Command::Nemesis(spec) if statement.line == line_number => Some((number, spec)),
                 _ => None,
-            });
-        match here {
+            }
+        });
+        match nemesis {
             Some((number, spec)) => {
                 found = true;
-                for line in lines(spec, scenario.seed, number, &prey) {
+                for line in generate_schedule(spec, scenario.seed, number, &targets) {
                     out.push_str(&line);
                     out.push('\n');
                 }

@@ -1,15 +1,15 @@
 //! Formats a scenario with canonical whitespace.
 
-use super::command::Scenario;
+use super::ast::Scenario;
 use alloc::string::String;
 use shardlab_base::text::token::{Line, Token, TokenKind};
 
-const COLUMN: usize = 9;
+const ARGUMENT_COLUMN: usize = 9;
 
 #[must_use]
 pub fn print(scenario: &Scenario) -> String {
     let mut text = String::new();
-    for line in &scenario.printed {
+    for line in &scenario.canonical_lines {
         text.push_str(line);
         text.push('\n');
     }
@@ -17,20 +17,20 @@ pub fn print(scenario: &Scenario) -> String {
 }
 
 /// Formats one line. `prefix_len` is the number of tokens in its timing clause.
-pub(super) fn print_line(line: &Line<'_>, head: usize) -> String {
+pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
     let mut text = String::new();
     if let Some(first) = line.tokens.first() {
-        let raw = shardlab_base::text::token::RAW_WORDS.contains(&first.raw);
+        let raw = shardlab_base::text::token::RAW_KEYWORDS.contains(&first.raw);
         let named = line.tokens.get(1).is_some_and(|token| token.raw == ":");
-        let head = match head {
+        let prefix_len = match prefix_len {
             0 if named => 0,
             0 => 1,
             count => count,
         };
-        join(&mut text, &line.tokens[..head.min(line.tokens.len())]);
-        let rest = &line.tokens[head.min(line.tokens.len())..];
-        if head > 0 && (!rest.is_empty() || raw && !line.rest.is_empty()) {
-            while text.chars().count() < COLUMN - 1 {
+        join(&mut text, &line.tokens[..prefix_len.min(line.tokens.len())]);
+        let rest = &line.tokens[prefix_len.min(line.tokens.len())..];
+        if prefix_len > 0 && (!rest.is_empty() || raw && !line.rest.is_empty()) {
+            while text.chars().count() < ARGUMENT_COLUMN - 1 {
                 text.push(' ');
             }
             text.push(' ');
@@ -57,12 +57,12 @@ pub(super) fn print_line(line: &Line<'_>, head: usize) -> String {
 }
 
 fn join(text: &mut String, tokens: &[Token<'_>]) {
-    let mut before = "";
+    let mut previous = "";
     for token in tokens {
         // Two colons in a row would become one word.
         let tight =
-            token.kind == TokenKind::Mark && matches!(token.raw, "," | ":") && before != ":";
-        before = token.raw;
+            token.kind == TokenKind::Punct && matches!(token.raw, "," | ":") && previous != ":";
+        previous = token.raw;
         if !text.is_empty() && !tight {
             text.push(' ');
         }

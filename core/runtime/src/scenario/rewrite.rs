@@ -18,7 +18,7 @@ pub enum Edit<'e> {
     /// Replaces all loads with a file and column.
     LoadFile(&'e str, &'e str),
     /// Replaces all loads with these keys, skipping any that contain a quotation mark.
-    LoadThese(&'e [&'e str]),
+    LoadKeys(&'e [&'e str]),
     /// Sets the nemesis's faults and keeps its timing; `None` removes it.
     Nemesis(Option<&'e str>),
     /// Statement keyword, option, and the number that precedes the option.
@@ -27,77 +27,87 @@ pub enum Edit<'e> {
     Amount(&'e str, &'e str, &'e str),
     /// Replaces all clusters declared with this keyword. Commands for the old clusters then apply
     /// to all; expectations about removed ones are dropped.
-    Parties(&'e str, Vec<String>),
+    Clusters(&'e str, Vec<String>),
 }
 
 /// A statement and the bytes of its lines.
-struct Place<'t> {
+struct SourceStatement<'t> {
     line: Line<'t>,
     bytes: Range<usize>,
 }
 
-impl Place<'_> {
-    fn word(&self) -> &str {
+impl SourceStatement<'_> {
+    fn keyword(&self) -> &str {
         self.line.tokens.first().filter(|it| it.kind == TokenKind::Word).map_or("", |it| it.raw)
     }
 }
 
-fn places(text: &str) -> Vec<Place<'_>> {
+fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
     let all = lines(text);
     let ends = all.iter().skip(1).map(|line| line.start as usize).chain([text.len()]);
     let bytes: Vec<Range<usize>> =
         all.iter().zip(ends).map(|(line, end)| line.start as usize..end).collect();
-    all.into_iter().zip(bytes).map(|(line, bytes)| Place { line, bytes }).collect()
+    all.into_iter().zip(bytes).map(|(line, bytes)| SourceStatement { line, bytes }).collect()
 }
 
 /// The text after an edit, for a run that ends at `end`.
 #[must_use]
-pub fn rewritten(text: &str, edit: &Edit<'_>, end: Time) -> String {
+pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
     match edit {
-        Edit::Seed(seed) => put(text, "seed", &[format!("seed     {seed}")], |_| true),
-        Edit::End(end) => put(text, "end", &[format!("end      {end}")], |word| word == "expect"),
-        Edit::LoadFile(name, column) => load(text, &format!("file \"{name}\" column \"{column}\"")),
-        Edit::LoadThese(keys) => {
+        Edit::Seed(seed) => {
+            replace_statements(text, "seed", &[format!("seed     {seed}")], |_| true)
+        }
+        Edit::End(end) => {
+            replace_statements(text, "end", &[format!("end      {end}")], |keyword| {
+                keyword == "expect"
+            })
+        }
+        Edit::LoadFile(name, column) => {
+            replace_load(text, &format!("file \"{name}\" column \"{column}\""))
+        }
+        Edit::LoadKeys(keys) => {
             let keys: Vec<String> = keys.iter().filter_map(|key| quoted(key)).collect();
-            load(text, &format!("these {}", keys.join(" ")))
+            replace_load(text, &format!("these {}", keys.join(" ")))
         }
-        Edit::Nemesis(words) => {
-            let line = words.map(|words| nemesis_line(text, words, end));
-            let late = |word: &str| matches!(word, "at" | "when" | "every" | "end" | "expect");
-            put(text, "nemesis", line.as_slice(), late)
+        Edit::Nemesis(faults) => {
+            let line = faults.map(|faults| nemesis_line(text, faults, end));
+            let insert_before =
+                |keyword: &str| matches!(keyword, "at" | "when" | "every" | "end" | "expect");
+            replace_statements(text, "nemesis", line.as_slice(), insert_before)
         }
-        Edit::Option(word, option, value) => {
-            let of_word = |place: &Place<'_>| place.word() == *word;
-            let numbers = places(text).into_iter().filter(of_word);
+        Edit::Option(keyword, option, value) => {
+            let has_keyword = |stmt: &SourceStatement<'_>| stmt.keyword() == *keyword;
+            let numbers = source_statements(text).into_iter().filter(has_keyword);
             let spans: Vec<Range<usize>> =
-                numbers.filter_map(|place| number_before(&place.line, option)).map(span).collect();
-            replaced(text, spans.into_iter().map(|span| (span, format!("{value}"))))
+                numbers.filter_map(|stmt| number_before(&stmt.line, option)).map(span).collect();
+            replace_spans(text, spans.into_iter().map(|span| (span, format!("{value}"))))
         }
-        Edit::Amount(word, option, value) => {
+        Edit::Amount(keyword, option, value) => {
             let mut changes = Vec::new();
-            for place in places(text).iter().filter(|place| place.word() == *word) {
-                for pair in place.line.tokens.windows(2) {
+            for stmt in source_statements(text).iter().filter(|stmt| stmt.keyword() == *keyword) {
+                for pair in stmt.line.tokens.windows(2) {
                     if pair[0].raw == *option && pair[1].kind == TokenKind::Word {
                         changes.push((span(pair[1]), String::from(*value)));
                     }
                 }
             }
-            replaced(text, changes.into_iter())
+            replace_spans(text, changes.into_iter())
         }
-        Edit::Parties(word, statements) => {
-            let stay: Vec<&str> =
+        Edit::Clusters(keyword, statements) => {
+            let retained: Vec<&str> =
                 statements.iter().filter_map(|it| Some(it.split_once(':')?.0)).collect();
-            let text = meant_for_all(text, word, &stay);
+            let text = strip_cluster_qualifiers(text, keyword, &retained);
             let lines: Vec<String> =
-                statements.iter().map(|statement| format!("{word:<8} {statement}")).collect();
-            put(&text, word, &lines, |_| true)
+                statements.iter().map(|statement| format!("{keyword:<8} {statement}")).collect();
+            replace_statements(&text, keyword, &lines, |_| true)
         }
     }
 }
 
-fn load(text: &str, keys: &str) -> String {
-    let happens = |word: &str| matches!(word, "at" | "when" | "every" | "nemesis" | "expect");
-    put(text, "load", &[format!("load     {keys}")], happens)
+fn replace_load(text: &str, keys: &str) -> String {
+    let follows_load =
+        |keyword: &str| matches!(keyword, "at" | "when" | "every" | "nemesis" | "expect");
+    replace_statements(text, "load", &[format!("load     {keys}")], follows_load)
 }
 
 /// Appends a line.
@@ -110,19 +120,19 @@ pub fn with_line(text: &str, line: &str) -> String {
 
 /// A scenario that shards a file by `column`, then resizes from `nodes` to `final_nodes`.
 #[must_use]
-pub fn placing(file: &str, column: &str, (nodes, then): (u32, u32)) -> String {
+pub fn placement_scenario(file: &str, column: &str, (nodes, final_nodes): (u32, u32)) -> String {
     let mut text = format!("title    {column} as the key\n");
-    if nodes.abs_diff(then) > 1 {
+    if nodes.abs_diff(final_nodes) > 1 {
         text +=
             "summary  Nodes change one by one here, so a row can move twice, and counts twice.\n";
     }
     text += &format!("place    jump, {nodes} nodes\n");
-    text = rewritten(&text, &Edit::LoadFile(file, column), Time::ZERO);
-    for node in nodes + 1..=then {
+    text = apply_edit(&text, &Edit::LoadFile(file, column), Time::ZERO);
+    for node in nodes + 1..=final_nodes {
         text += &format!("at 1s    join n{node}\n");
     }
     // Jump hash lets only the last node go without moving more than it must.
-    for node in (then + 1..=nodes).rev() {
+    for node in (final_nodes + 1..=nodes).rev() {
         text += &format!("at 1s    leave n{node}\n");
     }
     text
@@ -130,17 +140,17 @@ pub fn placing(file: &str, column: &str, (nodes, then): (u32, u32)) -> String {
 
 /// The number before `option` in the first matching statement.
 #[must_use]
-pub fn option(text: &str, word: &str, option: &str) -> Option<u32> {
-    let mut all = places(text).into_iter().filter(|place| place.word() == word);
-    all.find_map(|place| number_before(&place.line, option)?.raw.parse().ok())
+pub fn option(text: &str, keyword: &str, option: &str) -> Option<u32> {
+    let mut all = source_statements(text).into_iter().filter(|stmt| stmt.keyword() == keyword);
+    all.find_map(|stmt| number_before(&stmt.line, option)?.raw.parse().ok())
 }
 
 /// The fault keywords of the first nemesis.
 #[must_use]
 pub fn nemesis(text: &str) -> Option<String> {
-    let place = places(text).into_iter().find(|place| place.word() == "nemesis")?;
-    let words = place.line.tokens.iter().skip(1).take_while(|token| token.raw != ",");
-    Some(words.map(|token| token.raw).collect::<Vec<_>>().join(" "))
+    let stmt = source_statements(text).into_iter().find(|stmt| stmt.keyword() == "nemesis")?;
+    let faults = stmt.line.tokens.iter().skip(1).take_while(|token| token.raw != ",");
+    Some(faults.map(|token| token.raw).collect::<Vec<_>>().join(" "))
 }
 
 fn span(token: Token<'_>) -> Range<usize> {
@@ -153,11 +163,11 @@ fn number_before<'t>(line: &Line<'t>, option: &str) -> Option<Token<'t>> {
 }
 
 /// The spans must be sorted and disjoint.
-fn replaced(text: &str, changes: impl Iterator<Item = (Range<usize>, String)>) -> String {
+fn replace_spans(text: &str, changes: impl Iterator<Item = (Range<usize>, String)>) -> String {
     let (mut out, mut done) = (String::with_capacity(text.len() + 16), 0);
-    for (bytes, words) in changes {
+    for (bytes, replacement) in changes {
         out.push_str(&text[done..bytes.start]);
-        out.push_str(&words);
+        out.push_str(&replacement);
         done = bytes.end;
     }
     out.push_str(&text[done..]);
@@ -166,10 +176,15 @@ fn replaced(text: &str, changes: impl Iterator<Item = (Range<usize>, String)>) -
 
 /// Replaces all `keyword` statements. If there are none, inserts at the first match of
 /// `insert_before`, or at the end.
-fn put(text: &str, word: &str, new: &[String], late: impl Fn(&str) -> bool) -> String {
-    let all = places(text);
-    let known = all.iter().position(|place| place.word() == word);
-    let at = known.or_else(|| all.iter().position(|place| late(place.word())));
+fn replace_statements(
+    text: &str,
+    keyword: &str,
+    new: &[String],
+    insert_before: impl Fn(&str) -> bool,
+) -> String {
+    let all = source_statements(text);
+    let existing = all.iter().position(|stmt| stmt.keyword() == keyword);
+    let at = existing.or_else(|| all.iter().position(|stmt| insert_before(stmt.keyword())));
     let mut out = String::with_capacity(text.len() + 96);
     let lines = |out: &mut String| {
         for line in new {
@@ -177,12 +192,12 @@ fn put(text: &str, word: &str, new: &[String], late: impl Fn(&str) -> bool) -> S
             out.push('\n');
         }
     };
-    for (number, place) in all.iter().enumerate() {
+    for (number, stmt) in all.iter().enumerate() {
         if Some(number) == at {
             lines(&mut out);
         }
-        if place.word() != word {
-            out.push_str(&text[place.bytes.clone()]);
+        if stmt.keyword() != keyword {
+            out.push_str(&text[stmt.bytes.clone()]);
         }
     }
     if !out.is_empty() && !out.ends_with('\n') {
@@ -194,45 +209,47 @@ fn put(text: &str, word: &str, new: &[String], late: impl Fn(&str) -> bool) -> S
     out
 }
 
-fn nemesis_line(text: &str, words: &str, end: Time) -> String {
-    let written = places(text).into_iter().find(|place| place.word() == "nemesis");
-    let when = written.and_then(|place| {
-        let comma = place.line.tokens.iter().find(|token| token.raw == ",")?;
-        Some(&text[comma.end() as usize..place.bytes.end])
+fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
+    let existing = source_statements(text).into_iter().find(|stmt| stmt.keyword() == "nemesis");
+    let when = existing.and_then(|stmt| {
+        let comma = stmt.line.tokens.iter().find(|token| token.raw == ",")?;
+        Some(&text[comma.end() as usize..stmt.bytes.end])
     });
     match when {
-        Some(when) => format!("nemesis  {words},{}", when.trim_end_matches('\n')),
+        Some(when) => format!("nemesis  {faults},{}", when.trim_end_matches('\n')),
         // Leave the last quarter of the run for recovery.
         None => {
             let from = (end.0 / 8_000).clamp(1, 1_000);
             let until = (end.0 / 4_000 * 3).max(from + 1);
-            let often = "every 300ms..1500ms, lasting 200ms..2s";
-            format!("nemesis  {words}, {often}, from {from}ms, until {until}ms")
+            let timing = "every 300ms..1500ms, lasting 200ms..2s";
+            format!("nemesis  {faults}, {timing}, from {from}ms, until {until}ms")
         }
     }
 }
 
 /// Rewrites `join a.n5` as `join n5` and `load a: 9 keys` as `load 9 keys`. Drops expectations
 /// whose subject is not in `retained`.
-fn meant_for_all(text: &str, word: &str, stay: &[&str]) -> String {
-    let all = places(text);
+fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> String {
+    let all = source_statements(text);
     let mut names: Vec<&str> = Vec::new();
-    for place in all.iter().filter(|place| place.word() == word) {
-        if let [_, name, colon, ..] = &place.line.tokens[..]
+    for stmt in all.iter().filter(|stmt| stmt.keyword() == keyword) {
+        if let [_, name, colon, ..] = &stmt.line.tokens[..]
             && colon.raw == ":"
         {
             names.push(name.raw);
         }
     }
     let mut changes: Vec<(Range<usize>, String)> = Vec::new();
-    for place in all.iter().filter(|place| place.word() != word) {
-        let tokens = &place.line.tokens;
+    for stmt in all.iter().filter(|stmt| stmt.keyword() != keyword) {
+        let tokens = &stmt.line.tokens;
         let plain = |token: &&Token<'_>| token.kind == TokenKind::Word;
-        let goes = |it: &Token<'_>| {
-            it.raw.split_once('(').is_some_and(|(_, of)| !stay.contains(&of.trim_end_matches(')')))
+        let names_removed_cluster = |it: &Token<'_>| {
+            it.raw
+                .split_once('(')
+                .is_some_and(|(_, of)| !retained.contains(&of.trim_end_matches(')')))
         };
-        if place.word() == "expect" && tokens.iter().filter(plain).any(goes) {
-            changes.push((place.bytes.clone(), String::new()));
+        if stmt.keyword() == "expect" && tokens.iter().filter(plain).any(names_removed_cluster) {
+            changes.push((stmt.bytes.clone(), String::new()));
             continue;
         }
         for (at, token) in tokens.iter().enumerate().filter(|(_, token)| plain(token)) {
@@ -248,7 +265,7 @@ fn meant_for_all(text: &str, word: &str, stay: &[&str]) -> String {
             }
         }
     }
-    replaced(text, changes.into_iter())
+    replace_spans(text, changes.into_iter())
 }
 
 #[cfg(test)]
@@ -259,11 +276,11 @@ mod tests {
         load     9 keys \"k{n}\"\nat 1s join n5\nexpect moved(a) < 2\nexpect balance < 2\n";
 
     fn edit(text: &str, edit: &Edit<'_>) -> String {
-        rewritten(text, edit, Time(8_000_000))
+        apply_edit(text, edit, Time(8_000_000))
     }
 
     #[test]
-    fn a_seed_is_changed_or_added() {
+    fn sets_seed_and_end() {
         let text = "title a\nseed 7\nend 1s\n";
         assert_eq!(edit(text, &Edit::Seed(9)), "title a\nseed     9\nend 1s\n");
         assert_eq!(edit("end 1s\n", &Edit::Seed(9)), "seed     9\nend 1s\n");
@@ -274,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn an_option_is_read_and_written_where_it_stands() {
+    fn edits_option_in_place() {
         assert_eq!(option(TEXT, "place", "vnodes"), Some(150));
         assert_eq!(option("place b: jump, 4 nodes", "place", "vnodes"), None);
         let text = edit(TEXT, &Edit::Option("place", "vnodes", 20));
@@ -288,7 +305,7 @@ mod tests {
     fn all(text: &str) -> String {
         edit(
             text,
-            &Edit::Parties(
+            &Edit::Clusters(
                 "place",
                 ["x: jump, 7 nodes", "y: maglev, 7 nodes"].map(String::from).into(),
             ),
@@ -296,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn other_parties_take_the_place_of_some() {
+    fn replaces_clusters() {
         let text = all(TEXT);
         assert!(
             text.contains("title T\nplace    x: jump, 7 nodes\nplace    y: maglev, 7 nodes\nload")
@@ -315,15 +332,15 @@ mod tests {
     }
 
     #[test]
-    fn other_keys_take_the_place_of_those_that_were_loaded() {
+    fn replaces_loads() {
         let text = edit(TEXT, &Edit::LoadFile("a.csv", "1"));
         assert!(text.contains("4 nodes\nload     file \"a.csv\" column \"1\"\nat 1s"));
         assert!(!text.contains("9 keys"));
-        let text = edit("place a: jump, 2 nodes", &Edit::LoadThese(&["x"]));
+        let text = edit("place a: jump, 2 nodes", &Edit::LoadKeys(&["x"]));
         assert_eq!(text, "place a: jump, 2 nodes\nload     these \"x\"\n");
         let text = "place a: jump, 2 nodes\nload these \"a\",\n  \"b\"\nend 1s\n";
         assert_eq!(
-            edit(text, &Edit::LoadThese(&["x"])),
+            edit(text, &Edit::LoadKeys(&["x"])),
             "place a: jump, 2 nodes\nload     these \"x\"\nend 1s\n"
         );
     }
@@ -331,7 +348,7 @@ mod tests {
     const GROUP: &str = "title a\nraft 3 nodes\nat 1s crash n1\nend 8s\n";
 
     #[test]
-    fn a_nemesis_is_put_before_what_happens() {
+    fn inserts_nemesis_before_timed_statements() {
         let mixed = edit(GROUP, &Edit::Nemesis(Some("crash pause")));
         let fresh = "nemesis  crash pause, every 300ms..1500ms, lasting 200ms..2s, from 1000ms, until 6000ms";
         assert_eq!(mixed.lines().nth(2), Some(fresh));
@@ -340,15 +357,15 @@ mod tests {
     }
 
     #[test]
-    fn another_nemesis_keeps_its_times_and_stands_alone() {
+    fn replacing_nemesis_keeps_timing() {
         let two = "raft 3 nodes\nnemesis crash, every 1s, until 4s\nnemesis cut\nend 8s\n";
         let mixed = edit(two, &Edit::Nemesis(Some("skew")));
         assert_eq!(mixed, "raft 3 nodes\nnemesis  skew, every 1s, until 4s\nend 8s\n");
     }
 
     #[test]
-    fn a_short_run_has_a_short_nemesis() {
-        let mixed = rewritten("ring 2 nodes", &Edit::Nemesis(Some("cut")), Time(400_000));
+    fn nemesis_scales_with_run_length() {
+        let mixed = apply_edit("ring 2 nodes", &Edit::Nemesis(Some("cut")), Time(400_000));
         assert!(mixed.ends_with("from 50ms, until 300ms\n"), "{mixed}");
     }
 }

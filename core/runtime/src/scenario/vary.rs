@@ -1,23 +1,23 @@
 //! Parameter sweeps: `vary nodes 1 2 4 8` derives one scenario per value. The original still runs
 //! as written.
 
-use super::command::Scenario;
+use super::ast::Scenario;
 use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::Diagnostic;
 use shardlab_base::text::quantity::quantity;
-use shardlab_base::text::reader::{Read, Reader};
+use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::{Line, Token, TokenKind, lines};
 
-pub const VALUES_MAX: usize = 24;
+pub const MAX_VALUES: usize = 24;
 
-const SILENT: [&str; 5] = ["title", "summary", "tags", "expect", "vary"];
+const IGNORED_STATEMENTS: [&str; 5] = ["title", "summary", "tags", "expect", "vary"];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VarySpec {
-    pub word: String,
+    pub parameter: String,
     pub values: Vec<String>,
     pub line: u32,
 }
@@ -27,7 +27,7 @@ fn is_amount(token: &Token<'_>) -> bool {
 }
 
 /// A range doubles from its first value to its last: `1..8` is 1 2 4 8.
-fn spread(word: &str) -> Vec<String> {
+fn expand_range(word: &str) -> Vec<String> {
     let parts = || {
         let (low, high) = word.split_once("..")?;
         let (from, to) = (quantity(low)?, quantity(high)?);
@@ -39,81 +39,81 @@ fn spread(word: &str) -> Vec<String> {
     };
     let Some((from, to, number, unit)) = parts() else { return Vec::from([String::from(word)]) };
     let mut values = Vec::new();
-    let mut times = 1_i64;
-    while values.len() <= VALUES_MAX && from.millionths.saturating_mul(times) < to.millionths {
-        values.push(format!("{}{unit}", number.saturating_mul(times as u64)));
-        times = times.saturating_mul(2);
+    let mut factor = 1_i64;
+    while values.len() <= MAX_VALUES && from.millionths.saturating_mul(factor) < to.millionths {
+        values.push(format!("{}{unit}", number.saturating_mul(factor as u64)));
+        factor = factor.saturating_mul(2);
     }
     values.extend(word.split_once("..").map(|(_, high)| String::from(high)));
     values
 }
 
-pub(super) fn read(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> Read<()> {
+pub(super) fn parse_vary(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
     let line = reader.line().number;
-    reader.take();
-    let word = String::from(reader.word("what varies, such as nodes or rate")?);
+    reader.next_token();
+    let parameter = String::from(reader.word("what varies, such as nodes or rate")?);
     let mut values: Vec<String> = Vec::new();
-    while let Some(token) = reader.take() {
+    while let Some(token) = reader.next_token() {
         if token.raw != "," {
-            values.extend(spread(token.raw));
+            values.extend(expand_range(token.raw));
         }
     }
     if values.len() < 2 {
         return reader
-            .refuse(format!("Between which values? Write two or more: vary {word} 1 2 4"));
+            .fail(format!("Between which values? Write two or more: vary {parameter} 1 2 4"));
     }
-    if values.len() > VALUES_MAX {
-        return reader.refuse(format!("At most {VALUES_MAX} values."));
+    if values.len() > MAX_VALUES {
+        return reader.fail(format!("At most {MAX_VALUES} values."));
     }
     if scenario.vary.is_some() {
-        return reader.refuse(String::from("One quantity varies at a time."));
+        return reader.fail(String::from("One quantity varies at a time."));
     }
-    scenario.vary = Some(VarySpec { word, values, line });
+    scenario.vary = Some(VarySpec { parameter, values, line });
     Ok(())
 }
 
 /// Byte ranges of the parameter's values in the source.
-fn places(lines: &[Line<'_>], word: &str) -> Vec<(u32, u32)> {
-    let mut places = Vec::new();
+fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<(u32, u32)> {
+    let mut spans = Vec::new();
     for line in lines {
         let tokens = &line.tokens;
-        if tokens.first().is_none_or(|head| SILENT.contains(&head.raw)) {
+        if tokens.first().is_none_or(|head| IGNORED_STATEMENTS.contains(&head.raw)) {
             continue;
         }
-        if word == "rate" {
+        if parameter == "rate" {
             let rate = tokens.iter().find(|token| is_amount(token) && token.raw.ends_with("/s"));
             let traffic = tokens.iter().any(|token| token.raw == "traffic");
-            places.extend(rate.filter(|_| traffic).map(|token| (token.start, token.end())));
+            spans.extend(rate.filter(|_| traffic).map(|token| (token.start, token.end())));
             continue;
         }
         for (at, token) in tokens.iter().enumerate() {
-            if token.raw != word || token.kind != TokenKind::Word {
+            if token.raw != parameter || token.kind != TokenKind::Word {
                 continue;
             }
-            let next = tokens.get(at + 1).filter(|next| next.kind != TokenKind::Mark);
+            let next = tokens.get(at + 1).filter(|next| next.kind != TokenKind::Punct);
             let before = at.checked_sub(1).map(|at| &tokens[at]).filter(|before| is_amount(before));
             // In `write 200us sync 2ms`, the quantity before `sync` belongs to `write`.
             let taken =
                 at > 2 && tokens[at - 2].kind == TokenKind::Word && next.is_some_and(is_amount);
             let value = if taken { next } else { before.or(next) };
-            places.extend(value.map(|value| (value.start, value.end())));
+            spans.extend(value.map(|value| (value.start, value.end())));
         }
     }
-    places
+    spans
 }
 
 /// Reports a parameter that does not occur in the scenario.
-pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], problems: &mut Vec<Diagnostic>) {
+pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
     let Some(vary) = &scenario.vary else { return };
-    let own = lines.iter().find(|line| line.number == vary.line);
-    if let Some((line, token)) = own.and_then(|line| Some((line, line.tokens.get(1)?)))
-        && places(lines, &vary.word).is_empty()
+    let vary_line = lines.iter().find(|line| line.number == vary.line);
+    if let Some((line, token)) = vary_line.and_then(|line| Some((line, line.tokens.get(1)?)))
+        && value_spans(lines, &vary.parameter).is_empty()
     {
         let message = format!(
             "Nothing in this text has \"{}\" to vary: it takes the place of a number beside that word, such as 3 nodes or latency 2ms; rate is that of traffic.",
-            vary.word
+            vary.parameter
         );
-        Reader::new(line, problems).complain((token.start, token.end()), message, None);
+        Reader::new(line, diagnostics).error_at((token.start, token.end()), message, None);
     }
 }
 
@@ -123,32 +123,30 @@ pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
     let (scenario, _) = super::parse(labs, text);
     let Some(vary) = scenario.vary else { return Vec::new() };
     let lines = lines(text);
-    let places = places(&lines, &vary.word);
-    if places.is_empty() {
+    let spans = value_spans(&lines, &vary.parameter);
+    if spans.is_empty() {
         return Vec::new();
     }
     // Variants omit the `vary` line.
-    let own = lines.iter().position(|line| line.number == vary.line);
-    let own = own.map_or((0, 0), |at| {
+    let vary_line = lines.iter().position(|line| line.number == vary.line);
+    let vary_line = vary_line.map_or((0, 0), |at| {
         let next = lines.get(at + 1).map_or(text.len(), |next| next.start as usize);
         (lines[at].start as usize, next)
     });
-    let with = |value: String| {
-        let mut written = String::with_capacity(text.len());
+    let substitute = |value: String| {
+        let mut output = String::with_capacity(text.len());
         let mut at = 0;
-        let mut cuts: Vec<(usize, usize, &str)> = places
-            .iter()
-            .map(|(from, to)| (*from as usize, *to as usize, value.as_str()))
-            .collect();
-        cuts.push((own.0, own.1, ""));
-        cuts.sort();
-        for (from, to, new) in cuts {
-            written.push_str(text.get(at..from).unwrap_or_default());
-            written.push_str(new);
+        let mut edits: Vec<(usize, usize, &str)> =
+            spans.iter().map(|(from, to)| (*from as usize, *to as usize, value.as_str())).collect();
+        edits.push((vary_line.0, vary_line.1, ""));
+        edits.sort();
+        for (from, to, new) in edits {
+            output.push_str(text.get(at..from).unwrap_or_default());
+            output.push_str(new);
             at = to.max(at);
         }
-        written.push_str(text.get(at..).unwrap_or_default());
-        (value, written)
+        output.push_str(text.get(at..).unwrap_or_default());
+        (value, output)
     };
-    vary.values.into_iter().map(with).collect()
+    vary.values.into_iter().map(substitute).collect()
 }

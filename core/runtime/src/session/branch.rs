@@ -1,13 +1,13 @@
 //! Saved variants of a scenario, and the search for the event at which two runs diverge.
 
-use super::{Difference, Session};
+use super::{Session, TraceDivergence};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sim::Event;
 
-const BRANCHES_MAX: usize = 12;
+const MAX_BRANCHES: usize = 12;
 
 impl Session {
     /// The saved branches as `(name, source)`.
@@ -19,7 +19,7 @@ impl Session {
     /// Saves the current source as a branch, evicting the oldest if necessary.
     pub fn fork(&mut self) {
         let name = format!("{} at {}", self.title(), self.now());
-        if self.branches.len() == BRANCHES_MAX {
+        if self.branches.len() == MAX_BRANCHES {
             self.branches.remove(0);
         }
         self.branches.push((name, self.text.clone()));
@@ -27,7 +27,7 @@ impl Session {
     }
 
     /// Swaps the current source with that of a saved branch.
-    pub fn switch(&mut self, branch: u32) {
+    pub fn switch_branch(&mut self, branch: u32) {
         let Some((name, text)) = self.branches.get(branch as usize).cloned() else { return };
         self.branches[branch as usize] = (name, self.text.clone());
         self.edit(&text);
@@ -38,65 +38,71 @@ impl Session {
 /// Finds the first event that differs between a session and a branch. Incremental, because the
 /// branch must be simulated up to that event.
 #[derive(Debug)]
-pub struct Comparison {
+pub struct TraceDiff {
     other: Session,
     /// Number of leading events known to match.
-    same: u32,
+    common_prefix: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Compared {
+pub enum TraceDiffStatus {
     /// This many events match so far.
-    SoFar(u32),
+    InProgress(u32),
     /// This many events match, after which one run halts.
-    Halts(u32),
-    Same,
-    Differs(Box<Difference>),
+    Halted(u32),
+    Identical,
+    Diverged(Box<TraceDivergence>),
 }
 
-impl Comparison {
+impl TraceDiff {
     /// Starts comparing `text` with `session`. Editing the session invalidates the comparison.
     #[must_use]
     pub fn new(session: &Session, text: &str) -> Self {
-        let mut other = session.beside(text);
+        let mut other = session.open_sibling(text);
         // A branch shares most statements, so it would halt at the same slow event.
-        if session.timeline.insists() {
-            other.insist();
+        if session.timeline.is_time_limit_lifted() {
+            other.lift_time_limit();
         }
-        Self { other, same: 0 }
+        Self { other, common_prefix: 0 }
     }
 
     /// Compares about `max_events` more events, up to the session's frontier.
-    pub fn step(&mut self, session: &Session, most: u32) -> Compared {
+    pub fn step(&mut self, session: &Session, max_events: u32) -> TraceDiffStatus {
         if session.text == self.other.text {
-            return Compared::Same;
+            return TraceDiffStatus::Identical;
         }
-        if self.other.preparing().is_some() || self.other.event_count() <= self.same {
-            self.other.compute(most);
+        if self.other.startup_progress().is_some() || self.other.event_count() <= self.common_prefix
+        {
+            self.other.compute(max_events);
         }
         let other = &self.other;
-        let halts =
-            |it: &Session| it.timeline.is_at_halt(&it.script) && it.event_count() <= self.same;
+        let halts = |it: &Session| {
+            it.timeline.is_at_halt(&it.script) && it.event_count() <= self.common_prefix
+        };
         if halts(session) || halts(other) {
-            return Compared::Halts(self.same);
+            return TraceDiffStatus::Halted(self.common_prefix);
         }
-        if session.preparing().or(other.preparing()).is_some() {
-            return Compared::SoFar(0);
+        if session.startup_progress().or(other.startup_progress()).is_some() {
+            return TraceDiffStatus::InProgress(0);
         }
-        let mut here = session.timeline.trace().since(self.same).map(Event::digest);
-        let mut there = other.timeline.trace().since(self.same).map(Event::digest);
-        for seq in self.same..self.same.saturating_add(most) {
-            match (here.next(), there.next()) {
+        let mut ours = session.timeline.trace().since(self.common_prefix).map(Event::digest);
+        let mut theirs = other.timeline.trace().since(self.common_prefix).map(Event::digest);
+        for seq in self.common_prefix..self.common_prefix.saturating_add(max_events) {
+            match (ours.next(), theirs.next()) {
                 (None, _) if !session.is_complete() => break,
                 (_, None) if !other.is_complete() => break,
-                (None, None) => return Compared::Same,
-                (one, two) if one == two => self.same += 1,
+                (None, None) => return TraceDiffStatus::Identical,
+                (one, two) if one == two => self.common_prefix += 1,
                 _ => {
-                    let (here, there) = (session.event(seq), other.event(seq));
-                    return Compared::Differs(Box::new(Difference { seq, here, there }));
+                    let (ours, theirs) = (session.event(seq), other.event(seq));
+                    return TraceDiffStatus::Diverged(Box::new(TraceDivergence {
+                        seq,
+                        here: ours,
+                        there: theirs,
+                    }));
                 }
             }
         }
-        Compared::SoFar(self.same)
+        TraceDiffStatus::InProgress(self.common_prefix)
     }
 }

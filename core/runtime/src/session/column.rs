@@ -5,19 +5,19 @@ use super::script::Script;
 use crate::scenario::table::TableSpec;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_placement::column::Reach;
+use shardlab_placement::column::AccessPattern;
 
 /// A table's estimated costs. Pairs of byte counts are `(before, after)` the split.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct TableFact {
+pub struct ColumnLayoutView {
     pub name: String,
     /// Name and width in bytes. The first column is the key, which every group stores.
     pub columns: Vec<(String, u64)>,
     /// Row count and page size in bytes.
     pub size: (u64, u64),
     /// The unsplit layout, followed by the groups after the split.
-    pub groups: Vec<GroupFact>,
-    pub queries: Vec<QueryFact>,
+    pub groups: Vec<ColumnGroupView>,
+    pub queries: Vec<QueryCostView>,
     /// Mean bytes read per query.
     pub read: (u64, u64),
     /// Total size of all pages in bytes.
@@ -25,7 +25,7 @@ pub struct TableFact {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct GroupFact {
+pub struct ColumnGroupView {
     /// Column names, excluding the key.
     pub columns: Vec<String>,
     /// Zero if a row spans several pages.
@@ -35,7 +35,7 @@ pub struct GroupFact {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
-pub struct QueryFact {
+pub struct QueryCostView {
     pub columns: Vec<String>,
     /// Whether this is a full table scan.
     pub scan: bool,
@@ -48,39 +48,47 @@ pub struct QueryFact {
 }
 
 #[must_use]
-pub fn tables(script: &Script) -> Vec<TableFact> {
-    script.scenario.tables.iter().map(fact).collect()
+pub fn tables(script: &Script) -> Vec<ColumnLayoutView> {
+    script.scenario.tables.iter().map(layout_view).collect()
 }
 
-fn fact(spec: &TableSpec) -> TableFact {
-    let (before, after) = (spec.table.whole(), spec.grouped());
+fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
+    let (before, after) = (spec.table.unpartitioned(), spec.effective_groups());
     let names = |columns: &[usize]| -> Vec<String> {
-        columns.iter().filter_map(|at| spec.names.get(*at).cloned()).collect()
+        columns.iter().filter_map(|at| spec.column_names.get(*at).cloned()).collect()
     };
     let group = |columns: &Vec<usize>| {
         let extent = spec.table.extent(columns);
         let others: Vec<usize> = columns.iter().copied().filter(|column| *column > 0).collect();
-        GroupFact {
+        ColumnGroupView {
             columns: names(&others),
-            rows_in_page: extent.rows_in_page,
-            pages_in_row: extent.pages_in_row,
+            rows_in_page: extent.rows_per_page,
+            pages_in_row: extent.pages_per_row,
             pages: extent.pages,
         }
     };
-    let query = |query: &shardlab_placement::column::Query| QueryFact {
+    let query = |query: &shardlab_placement::column::Query| QueryCostView {
         columns: names(&query.columns),
-        scan: query.reach == Reach::Scan,
+        scan: query.access == AccessPattern::Scan,
         share: query.share,
-        read: (spec.table.read(&before, query), spec.table.read(&after, query)),
-        groups: spec.table.needed(&after, query).into_iter().map(|at| at as u32).collect(),
+        read: (spec.table.bytes_read(&before, query), spec.table.bytes_read(&after, query)),
+        groups: spec.table.groups_needed(&after, query).into_iter().map(|at| at as u32).collect(),
     };
-    TableFact {
+    ColumnLayoutView {
         name: spec.name.clone(),
-        columns: spec.names.iter().cloned().zip(spec.table.columns.iter().copied()).collect(),
-        size: (spec.table.rows, spec.table.page),
+        columns: spec
+            .column_names
+            .iter()
+            .cloned()
+            .zip(spec.table.columns.iter().copied())
+            .collect(),
+        size: (spec.table.rows, spec.table.page_bytes),
         groups: before.iter().chain(&after).map(group).collect(),
-        queries: spec.mix.iter().map(query).collect(),
-        read: (spec.table.mean(&before, &spec.mix), spec.table.mean(&after, &spec.mix)),
-        stored: (spec.table.stored(&before), spec.table.stored(&after)),
+        queries: spec.queries.iter().map(query).collect(),
+        read: (
+            spec.table.mean_bytes_read(&before, &spec.queries),
+            spec.table.mean_bytes_read(&after, &spec.queries),
+        ),
+        stored: (spec.table.bytes_stored(&before), spec.table.bytes_stored(&after)),
     }
 }

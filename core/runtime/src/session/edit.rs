@@ -1,19 +1,19 @@
 //! Source edits, with undo and redo.
 
 use super::Session;
-use crate::scenario::{Edit, LoadSource, When, rewrite, rewritten};
+use crate::scenario::{Edit, LoadSource, When, apply_edit, rewrite};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{Span, Time};
+use shardlab_base::{Duration, Time};
 
-const UNDO_MAX: usize = 200;
+const MAX_UNDO_DEPTH: usize = 200;
 /// Time added to a run when a statement is inserted at its end.
-const LONGER: Span = Span::seconds(5);
+const RUN_EXTENSION: Duration = Duration::seconds(5);
 
 #[must_use]
 pub fn with_seed(text: &str, seed: u64) -> String {
-    rewritten(text, &Edit::Seed(seed), Time::ZERO)
+    apply_edit(text, &Edit::Seed(seed), Time::ZERO)
 }
 
 impl Session {
@@ -24,7 +24,7 @@ impl Session {
 
     /// Applies a structured edit to the source.
     pub fn rewrite(&mut self, edit: &Edit<'_>) {
-        let text = rewritten(&self.text, edit, self.end());
+        let text = apply_edit(&self.text, edit, self.end());
         self.edit(&text);
     }
 
@@ -36,13 +36,13 @@ impl Session {
 
     /// The numeric value of `option` in the first `keyword` statement that sets it.
     #[must_use]
-    pub fn option(&self, word: &str, option: &str) -> Option<u32> {
-        rewrite::option(&self.text, word, option)
+    pub fn option(&self, keyword: &str, option: &str) -> Option<u32> {
+        rewrite::option(&self.text, keyword, option)
     }
 
     /// The column that the scenario loads from `file`.
     #[must_use]
-    pub fn column_asked(&self, file: &str) -> Option<String> {
+    pub fn requested_column(&self, file: &str) -> Option<String> {
         self.script.scenario.loads.iter().find_map(|load| match &load.source {
             LoadSource::File { name, column } if name == file => Some(column.clone()),
             _ => None,
@@ -54,23 +54,23 @@ impl Session {
         if text == self.text {
             return;
         }
-        self.past.push(core::mem::take(&mut self.text));
-        if self.past.len() > UNDO_MAX {
-            self.past.remove(0);
+        self.undo_stack.push(core::mem::take(&mut self.text));
+        if self.undo_stack.len() > MAX_UNDO_DEPTH {
+            self.undo_stack.remove(0);
         }
-        self.future.clear();
-        self.take_text(String::from(text));
+        self.redo_stack.clear();
+        self.set_source(String::from(text));
     }
 
     /// Inserts a statement at the playback position. At the end of a simulated run, also extends
     /// the run so that the effect is visible.
-    pub fn act(&mut self, statement: &str) {
-        self.act_at(self.goal(), statement);
+    pub fn insert_statement(&mut self, statement: &str) {
+        self.insert_statement_at(self.seek_target(), statement);
     }
 
     /// Inserts a statement at time `now`. If that is after the playback position, no past event is
     /// recomputed.
-    pub fn act_at(&mut self, now: Time, statement: &str) {
+    pub fn insert_statement_at(&mut self, now: Time, statement: &str) {
         let mut text = self.text.clone();
         if !text.is_empty() && !text.ends_with('\n') {
             text.push('\n');
@@ -83,16 +83,16 @@ impl Session {
         let last = self.script.scenario.expectations.iter().all(|e| e.span.0 as usize >= at)
             && self.script.scenario.statements.iter().all(|s| (s.span.0 as usize) < at);
         text.insert_str(if last { at } else { text.len() }, &line);
-        let runs_on = self.script.scenario.stores().any(|spec| spec.kind.lab().has_machines);
-        if runs_on && now >= self.end() {
-            text = rewritten(&text, &Edit::End(now + LONGER), now);
+        let has_machines = self.script.scenario.stores().any(|spec| spec.kind.lab().has_machines);
+        if has_machines && now >= self.end() {
+            text = apply_edit(&text, &Edit::End(now + RUN_EXTENSION), now);
         }
         self.edit(&text);
     }
 
     /// Removes statements scheduled after the playback position and triggers that have not fired,
     /// so that the user can continue manually.
-    pub fn take_over(&mut self) {
+    pub fn discard_future_statements(&mut self) {
         let now = self.now();
         let statements = (0..).zip(&self.script.scenario.statements);
         let planned = statements.filter(|(number, statement)| match &statement.when {
@@ -102,36 +102,36 @@ impl Session {
             When::On { .. } => !self.view.has_fired(&self.script, *number),
         });
         let lines: Vec<u32> = planned.map(|(_, statement)| statement.line).collect();
-        let kept = (1..).zip(self.text.lines()).filter(|(line, _)| !lines.contains(line));
-        let text: String = kept.flat_map(|(_, line)| [line, "\n"]).collect();
+        let retained = (1..).zip(self.text.lines()).filter(|(line, _)| !lines.contains(line));
+        let text: String = retained.flat_map(|(_, line)| [line, "\n"]).collect();
         if !lines.is_empty() {
             self.edit(&text);
         }
     }
 
     pub fn undo(&mut self) {
-        if let Some(text) = self.past.pop() {
-            let now = core::mem::take(&mut self.text);
-            self.future.push(now);
-            self.take_text(text);
+        if let Some(text) = self.undo_stack.pop() {
+            let current = core::mem::take(&mut self.text);
+            self.redo_stack.push(current);
+            self.set_source(text);
         }
     }
 
     pub fn redo(&mut self) {
-        if let Some(text) = self.future.pop() {
-            let now = core::mem::take(&mut self.text);
-            self.past.push(now);
-            self.take_text(text);
+        if let Some(text) = self.redo_stack.pop() {
+            let current = core::mem::take(&mut self.text);
+            self.undo_stack.push(current);
+            self.set_source(text);
         }
     }
 
     #[must_use]
     pub fn can_undo(&self) -> bool {
-        !self.past.is_empty()
+        !self.undo_stack.is_empty()
     }
 
     #[must_use]
     pub fn can_redo(&self) -> bool {
-        !self.future.is_empty()
+        !self.redo_stack.is_empty()
     }
 }

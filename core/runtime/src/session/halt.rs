@@ -18,19 +18,19 @@ impl Session {
     }
 
     /// Disables the execution budget until the next edit and resumes any blocked seek.
-    pub fn insist(&mut self) {
-        self.timeline.insist();
-        self.wanted = self.denied.take().or(self.wanted);
+    pub fn lift_time_limit(&mut self) {
+        self.timeline.lift_time_limit();
+        self.pending_seek = self.blocked_seek.take().or(self.pending_seek);
         self.revision += 1;
     }
 
     /// If an event was interrupted, restores an earlier checkpoint and seeks toward `target`.
     /// Returns whether it did.
-    pub(super) fn back_off(&mut self, moment: Time) -> bool {
-        let was_stopped = self.timeline.back_off(&self.view);
-        if was_stopped {
-            self.begin_at(moment);
+    pub(super) fn roll_back_interrupted(&mut self, target: Time) -> bool {
+        let was_interrupted = self.timeline.roll_back_interrupted(&self.view);
+        if was_interrupted {
+            self.reset_view_to(target);
         }
-        was_stopped
+        was_interrupted
     }
 }

@@ -1,65 +1,67 @@
 //! Metric values and series for display.
 
-use super::number;
+use super::metric_source;
 use super::run::Run;
-use super::{MetricFact, SeriesFact, Session};
+use super::{MetricView, SeriesView, Session};
 use crate::client;
-use crate::metric::series::STRETCHES;
-use crate::scenario::{self, Claim, Comparison, Expected, MetricName};
+use crate::metric::series::SERIES_BUCKETS;
+use crate::scenario::{self, Assertion, Comparison, Expected, MetricName};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-impl MetricFact {
+impl MetricView {
     /// The metric's name in scenario syntax, such as `moved(b)`.
     #[must_use]
-    pub fn named(word: &str, of: Option<&str>) -> String {
-        of.map_or_else(|| word.to_string(), |of| format!("{word}({of})"))
+    pub fn qualified_name(keyword: &str, subject: Option<&str>) -> String {
+        subject.map_or_else(|| keyword.to_string(), |subject| format!("{keyword}({subject})"))
     }
 
     /// Whether this is metric `keyword` of `cluster`. An unqualified metric matches any cluster.
     #[must_use]
-    pub fn is(&self, word: &str, party: &str) -> bool {
-        self.word == word && self.of.as_ref().is_none_or(|of| of == party)
+    pub fn matches(&self, keyword: &str, cluster: &str) -> bool {
+        self.keyword == keyword && self.subject.as_ref().is_none_or(|subject| subject == cluster)
     }
 }
 
 impl Session {
     /// All metrics at the playback position.
     #[must_use]
-    pub fn metrics(&self) -> Vec<MetricFact> {
-        self.numbers(&self.view)
+    pub fn metrics(&self) -> Vec<MetricView> {
+        self.collect_metrics(&self.view)
     }
 
     /// All metrics at the frontier.
     #[must_use]
-    pub fn final_metrics(&self) -> Vec<MetricFact> {
-        self.numbers(self.timeline.front())
+    pub fn final_metrics(&self) -> Vec<MetricView> {
+        self.collect_metrics(self.timeline.frontier())
     }
 
-    fn numbers(&self, run: &Run) -> Vec<MetricFact> {
-        let source = self.source(run);
+    fn collect_metrics(&self, run: &Run) -> Vec<MetricView> {
+        let source = self.metric_source(run);
         let scenario = &self.script.scenario;
-        let several = scenario.parties().count() > 1;
-        let mut facts = Vec::new();
-        for (word, meaning) in scenario::word::metrics(scenario.labs) {
+        let is_multi_cluster = scenario.cluster_names().count() > 1;
+        let mut views = Vec::new();
+        for (keyword, meaning) in scenario::keywords::metrics(scenario.labs) {
             // Available only by name: a whole cluster's share is always 100%, and every disk has a
             // queue.
-            if matches!(word, "share" | "disk-queue" | "card-queue") {
+            if matches!(keyword, "share" | "disk-queue" | "card-queue") {
                 continue;
             }
-            if number::is_of_tables(word) {
+            if metric_source::is_table_metric(keyword) {
                 for table in &scenario.tables {
-                    let metric =
-                        MetricName { word: word.to_string(), of: Some(table.name.clone()) };
-                    if let Some(number) = source.number(&metric) {
-                        facts.push(MetricFact {
-                            name: MetricFact::named(word, Some(&table.name)),
-                            word,
-                            of: metric.of,
-                            shown: number.shown(),
+                    let metric = MetricName {
+                        keyword: keyword.to_string(),
+                        subject: Some(table.name.clone()),
+                    };
+                    if let Some(number) = source.evaluate(&metric) {
+                        views.push(MetricView {
+                            name: MetricView::qualified_name(keyword, Some(&table.name)),
+                            keyword,
+                            subject: metric.subject,
+                            formatted: number.format(),
                             value: number.millionths,
-                            meaning,
+                            description: meaning,
                         });
                     }
                 }
@@ -67,80 +69,80 @@ impl Session {
             }
             for (at, spec) in scenario.clusters.iter().enumerate() {
                 // Labs that store no keys report only their own metrics.
-                if !spec.kind.lab().holds_keys && !scenario.has_metric(at, word) {
+                if !spec.kind.lab().holds_keys && !scenario.has_metric(at, keyword) {
                     continue;
                 }
-                let of = several.then(|| spec.name.clone());
-                let metric = MetricName { word: word.to_string(), of: of.clone() };
-                let Some(number) = source.number(&metric) else { continue };
-                if number.millionths == 0 && client::words::IF_ANY.contains(&word) {
+                let subject = is_multi_cluster.then(|| spec.name.clone());
+                let metric = MetricName { keyword: keyword.to_string(), subject: subject.clone() };
+                let Some(number) = source.evaluate(&metric) else { continue };
+                if number.millionths == 0 && client::keywords::HIDDEN_IF_ZERO.contains(&keyword) {
                     continue;
                 }
-                facts.push(MetricFact {
-                    name: MetricFact::named(word, of.as_deref()),
-                    word,
-                    of,
-                    shown: number.shown(),
+                views.push(MetricView {
+                    name: MetricView::qualified_name(keyword, subject.as_deref()),
+                    keyword,
+                    subject,
+                    formatted: number.format(),
                     value: number.millionths,
-                    meaning,
+                    description: meaning,
                 });
             }
         }
-        facts
+        views
     }
 
     /// The series `throughput`, `failed`, `unavailable`, `moved-bytes`, `latency`, `committed`,
     /// `log` or `elections`, optionally for one cluster: `latency(b)`.
     #[must_use]
-    pub fn series(&self, name: &str) -> Option<SeriesFact> {
-        let (word, of) = match name.strip_suffix(')').and_then(|name| name.split_once('(')) {
-            Some((word, of)) => (word, Some(of)),
+    pub fn series(&self, name: &str) -> Option<SeriesView> {
+        let (keyword, subject) = match name.strip_suffix(')').and_then(|name| name.split_once('('))
+        {
+            Some((keyword, subject)) => (keyword, Some(subject)),
             None => (name, None),
         };
-        let front = self.timeline.front();
-        let parties = self.script.scenario.parties();
-        let chosen: Vec<_> = parties
-            .zip(front.measures.clusters())
-            .filter(|(party, _)| of.is_none_or(|of| *party == of))
-            .map(|(_, measures)| measures.common.series.stretches())
+        let frontier = self.timeline.frontier();
+        let clusters = self.script.scenario.cluster_names();
+        let chosen: Vec<_> = clusters
+            .zip(frontier.metrics.clusters())
+            .filter(|(cluster, _)| subject.is_none_or(|subject| *cluster == subject))
+            .map(|(_, metrics)| metrics.common.series.buckets())
             .collect();
-        let stretch = front.measures.clusters().first()?.common.series.stretch();
-        let seconds = stretch.0 as f64 / 1e6;
-        let len = chosen.iter().map(|stretches| stretches.len()).max()?;
+        let bucket_width = frontier.metrics.clusters().first()?.common.series.bucket_width();
+        let seconds = bucket_width.0 as f64 / 1e6;
+        let len = chosen.iter().map(|buckets| buckets.len()).max()?;
         // Include the empty buckets after the last event.
-        let reached = self.front().0.checked_div(stretch.0).unwrap_or(0) as usize;
-        let len = len.max(reached).min(STRETCHES as usize);
-        let mut carried = 0.0;
+        let reached = self.frontier_time().0.checked_div(bucket_width.0).unwrap_or(0) as usize;
+        let len = len.max(reached).min(SERIES_BUCKETS as usize);
+        let mut cumulative = 0.0;
         let mut values = Vec::with_capacity(len);
         for at in 0..len {
-            let here = || chosen.iter().filter_map(|stretches| stretches.get(at));
+            let counters = || chosen.iter().filter_map(|buckets| buckets.get(at));
             // Gauges keep their last value.
-            let held =
-                || chosen.iter().filter_map(|stretches| stretches.get(at).or(stretches.last()));
-            values.push(match word {
-                "throughput" => here().map(|s| f64::from(s.good)).sum::<f64>() / seconds,
-                "failed" => here().map(|s| f64::from(s.bad)).sum::<f64>() / seconds,
-                "unavailable" => held().map(|s| f64::from(s.unavailable)).sum(),
-                "committed" => held().map(|s| s.committed as f64).sum(),
-                "log" => held().map(|s| s.log as f64).fold(0.0, f64::max),
+            let gauges = || chosen.iter().filter_map(|buckets| buckets.get(at).or(buckets.last()));
+            values.push(match keyword {
+                "throughput" => counters().map(|s| f64::from(s.succeeded)).sum::<f64>() / seconds,
+                "failed" => counters().map(|s| f64::from(s.failed)).sum::<f64>() / seconds,
+                "unavailable" => gauges().map(|s| f64::from(s.unavailable)).sum(),
+                "committed" => gauges().map(|s| s.committed as f64).sum(),
+                "log" => gauges().map(|s| s.max_log_len as f64).fold(0.0, f64::max),
                 "elections" => {
-                    carried += here().map(|s| f64::from(s.elections)).sum::<f64>();
-                    carried
+                    cumulative += counters().map(|s| f64::from(s.elections)).sum::<f64>();
+                    cumulative
                 }
                 "moved-bytes" => {
-                    carried += here().map(|s| s.moved_bytes as f64).sum::<f64>() / 1e6;
-                    carried
+                    cumulative += counters().map(|s| s.moved_bytes as f64).sum::<f64>() / 1e6;
+                    cumulative
                 }
                 "latency" => {
                     // Unanswered operations have no latency.
-                    let count: u32 = here().map(|s| s.good + s.wrong).sum();
-                    let sum: u64 = here().map(|s| s.latency_sum).sum();
+                    let count: u32 = counters().map(|s| s.succeeded + s.wrong_results).sum();
+                    let sum: u64 = counters().map(|s| s.latency_sum).sum();
                     if count == 0 { 0.0 } else { sum as f64 / f64::from(count) / 1e3 }
                 }
                 _ => return None,
             });
         }
-        let unit = match word {
+        let unit = match keyword {
             "throughput" | "failed" => "/s",
             "unavailable" => "keys",
             "committed" | "log" => "entries",
@@ -148,29 +150,33 @@ impl Session {
             "moved-bytes" => "MB",
             _ => "ms",
         };
-        let band = self.band(word, of);
-        Some(SeriesFact { name: String::from(name), unit, stretch, values, band })
+        let band = self.expected_range(keyword, subject);
+        Some(SeriesView { name: String::from(name), unit, bucket_width, values, band })
     }
 
     /// The range that an expectation allows for a duration metric, in microseconds.
     #[must_use]
-    pub fn allowed(&self, word: &str, of: Option<&str>) -> Option<(f64, f64)> {
-        self.band(word, of).map(|(low, high)| (low * 1e6, high * 1e6))
+    pub fn expected_duration_range(
+        &self,
+        keyword: &str,
+        subject: Option<&str>,
+    ) -> Option<(f64, f64)> {
+        self.expected_range(keyword, subject).map(|(low, high)| (low * 1e6, high * 1e6))
     }
 
     /// The range that an expectation allows for a metric, in the unit of its series.
-    fn band(&self, word: &str, of: Option<&str>) -> Option<(f64, f64)> {
-        let scale = match word {
+    fn expected_range(&self, keyword: &str, subject: Option<&str>) -> Option<(f64, f64)> {
+        let scale = match keyword {
             "moved-bytes" => 1e12,
             "latency" => 1e3,
             _ => 1e6,
         };
         let mut expectations = self.script.scenario.expectations.iter();
         expectations.find_map(|expectation| {
-            let Claim::Measure { metric, comparison, expected } = &expectation.claim else {
+            let Assertion::Metric { metric, comparison, expected } = &expectation.assertion else {
                 return None;
             };
-            if metric.word != word || metric.of.as_deref() != of {
+            if metric.keyword != keyword || metric.subject.as_deref() != subject {
                 return None;
             }
             match (comparison, expected) {
@@ -180,7 +186,7 @@ impl Session {
                 (Comparison::Less | Comparison::AtMost, Expected::Number(high)) => {
                     Some((0.0, *high as f64 / scale))
                 }
-                (Comparison::More | Comparison::AtLeast, Expected::Number(low)) => {
+                (Comparison::Greater | Comparison::AtLeast, Expected::Number(low)) => {
                     Some((*low as f64 / scale, f64::INFINITY))
                 }
                 _ => None,

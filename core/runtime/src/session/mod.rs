@@ -8,73 +8,73 @@
 //! Invariant: a session has no UI dependency and no callback except the execution budget's clock.
 //! `Session::revision` increases whenever a view model may have changed.
 
+mod before_after;
+pub mod benchmark;
 mod branch;
 pub mod build;
 pub mod column;
 pub mod describe;
 mod edit;
 mod events;
+mod execute;
+pub mod expectations;
 pub mod fact;
-pub mod family;
+mod fault_intervals;
 mod halt;
-mod halves;
 pub mod history;
-pub mod judge;
 pub mod key_cache;
-pub mod measure;
+mod key_lookup;
+pub mod key_source;
+pub mod lifecycle;
+pub mod metric_source;
 mod metrics;
 mod name;
-pub mod number;
-pub mod opening;
-mod perform;
-mod remarks;
+mod playback;
 pub mod run;
 pub mod script;
 pub mod shrink;
 pub mod snapshot;
-pub mod source;
-pub mod start;
-mod study;
+pub mod startup;
+pub mod sweep;
 mod terms;
+mod time_series;
 pub mod timeline;
-mod travel;
-mod trouble;
 mod verdicts;
-mod whereis;
+mod warnings;
 
-pub use crate::scenario::book::book_on;
-pub use crate::scenario::parse::TEXT_MAX;
-pub use crate::scenario::rewrite::{placing, with_line};
-pub use crate::scenario::{Completion, Diagnostic, Edit, Interleavings, link_of};
-pub use branch::{Compared, Comparison};
-pub use column::{GroupFact, QueryFact, TableFact};
+pub use crate::scenario::parse::MAX_SOURCE_BYTES;
+pub use crate::scenario::reference::search_reference;
+pub use crate::scenario::rewrite::{placement_scenario, with_line};
+pub use crate::scenario::{Completion, Diagnostic, Edit, Interleavings, encode_link};
+pub use branch::{TraceDiff, TraceDiffStatus};
+pub use column::{ColumnGroupView, ColumnLayoutView, QueryCostView};
 pub use edit::with_seed;
 pub use fact::*;
-pub use history::fact::{BARS_MAX, BarFact, HistoryFact};
-pub use history::trial::{Trial, kinds as history_kinds};
+pub use history::fact::{HistoryBarView, MAX_HISTORY_BARS, OperationHistoryView};
+pub use history::file_check::{HistoryFileCheck, format_names as history_kinds};
 pub use key_cache::Progress;
-pub use number::Number;
+pub use key_lookup::KeyLookupView;
+pub use key_source::MAX_FILE_KEYS;
+pub use metric_source::Number;
 pub use run::Truncation;
-pub use shardlab_base::text::{BookEntry, Chapter, csv, quoted, spelled};
-pub use shardlab_base::{Form, NodeId, Patience, Span, Time};
+pub use shardlab_base::text::{ReferenceEntry, ReferenceSection, csv, quote_if_needed, quoted};
+pub use shardlab_base::{Duration, ExecutionBudget, MessageClass, NodeId, Time};
 pub use shardlab_ids::{
-    Kind as IdKind, Part as IdPart, Reading as IdReading, Unreadable as IdUnreadable,
-    civil::text as moment_of, decode as decode_id,
+    DecodedField as IdPart, DecodedId as IdReading, IdDecodeError as IdUnreadable,
+    IdScheme as IdKind, civil::format_timestamp as moment_of, decode as decode_id,
 };
-pub use shardlab_placement::choice;
-pub use source::FILE_KEYS_MAX;
-pub use whereis::WhereFact;
+pub use shardlab_placement::shard_key;
 
-use crate::lab::{Lab, Registry, Site, View};
+use crate::lab::{ClusterView, Lab, LabView, Registry};
 use crate::scenario::{self, Scenario, When};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use history::Judged;
-use key_cache::Filling;
+use history::CheckedHistory;
+use key_cache::KeyCacheBuilder;
 use run::Run;
 use script::Script;
-use study::Study;
+use time_series::TimeSeries;
 use timeline::Timeline;
 
 /// A scenario's source, simulation and playback position.
@@ -82,34 +82,34 @@ use timeline::Timeline;
 pub struct Session {
     text: String,
     script: Script,
-    problems: Vec<Diagnostic>,
+    diagnostics: Vec<Diagnostic>,
     timeline: Timeline,
     view: Run,
     revision: u64,
-    past: Vec<String>,
-    future: Vec<String>,
+    undo_stack: Vec<String>,
+    redo_stack: Vec<String>,
     branches: Vec<(String, String)>,
     /// Chart data, derived lazily from the trace.
-    study: Study,
+    time_series: TimeSeries,
     /// Linearizability results, computed on demand after the run ends.
-    judged: Option<Rc<Vec<Judged>>>,
+    checked_histories: Option<Rc<Vec<CheckedHistory>>>,
     /// The linearizability check in progress.
-    judging: Option<history::Judging>,
+    history_checker: Option<history::HistoryChecker>,
     /// Whether the UI has requested the check.
-    judges: bool,
+    history_requested: bool,
     /// Whether long work is split up so that the UI can render in between.
-    stepwise: bool,
+    incremental: bool,
     /// Present until the key cache is complete.
-    filling: Option<Filling>,
+    cache_builder: Option<KeyCacheBuilder>,
     /// A seek target that has not been reached yet.
-    wanted: Option<Time>,
+    pending_seek: Option<Time>,
     /// The last seek target, if it lies beyond a halt.
-    denied: Option<Time>,
+    blocked_seek: Option<Time>,
 }
 
 /// Decodes a share link. Errors are `(recovered source, message)`.
-pub fn text_of(link: &str) -> Result<String, (String, String)> {
-    scenario::text_of(link).map_err(|error| (error.saved, error.message))
+pub fn decode_link(link: &str) -> Result<String, (String, String)> {
+    scenario::decode_link(link).map_err(|error| (error.recovered, error.message))
 }
 
 impl Session {
@@ -145,20 +145,20 @@ impl Session {
 
     #[must_use]
     pub fn has_captions(&self) -> bool {
-        self.scenario().statements.iter().any(|it| matches!(it.what, scenario::Command::Say(_)))
+        self.scenario().statements.iter().any(|it| matches!(it.command, scenario::Command::Say(_)))
     }
 
     /// The first cluster or node named by a metric expectation.
     #[must_use]
-    pub fn first_expected(&self) -> Option<&str> {
-        self.scenario().expectations.iter().find_map(|it| match &it.claim {
-            scenario::Claim::Measure { metric, .. } => metric.of.as_deref(),
-            scenario::Claim::Law(..) => None,
+    pub fn first_expectation_subject(&self) -> Option<&str> {
+        self.scenario().expectations.iter().find_map(|it| match &it.assertion {
+            scenario::Assertion::Metric { metric, .. } => metric.subject.as_deref(),
+            scenario::Assertion::Invariant(..) => None,
         })
     }
 
     #[must_use]
-    pub fn printed(&self) -> String {
+    pub fn canonical_text(&self) -> String {
         scenario::print(&self.script.scenario)
     }
 
@@ -170,44 +170,44 @@ impl Session {
     /// Errors and warnings from parsing and static checks.
     #[must_use]
     pub fn diagnostics(&self) -> Vec<Diagnostic> {
-        self.problems.clone()
+        self.diagnostics.clone()
     }
 
     /// Files that the scenario loads but that have not been supplied.
     #[must_use]
     pub fn missing_files(&self) -> Vec<String> {
-        source::missing(&self.script.scenario, &self.script.files)
+        key_source::missing_files(&self.script.scenario, &self.script.files)
     }
 
     /// The supplied input files.
     #[must_use]
-    pub fn files(&self) -> Rc<source::Files> {
+    pub fn files(&self) -> Rc<key_source::Files> {
         self.script.files.clone()
     }
 
     /// Each `(file, column)` that the scenario loads but the supplied file lacks.
     #[must_use]
     pub fn missing_columns(&self) -> Vec<(String, String)> {
-        source::missing_columns(&self.script.scenario, &self.script.files)
+        key_source::missing_columns(&self.script.scenario, &self.script.files)
     }
 
     /// Cost estimates for the scenario's vertically partitioned tables.
     #[must_use]
-    pub fn tables(&self) -> Vec<TableFact> {
+    pub fn tables(&self) -> Vec<ColumnLayoutView> {
         column::tables(&self.script)
     }
 
     /// Number of clusters whose keys are placed before the run starts.
     #[must_use]
-    pub fn surveyed(&self) -> usize {
-        key_cache::surveys(&self.script.scenario).count()
+    pub fn precomputed_cluster_count(&self) -> usize {
+        key_cache::precomputed_clusters(&self.script.scenario).count()
     }
 
     /// Locates `key` in each cluster at the playback position, and under real systems' hash
     /// functions.
     #[must_use]
-    pub fn where_is(&self, key: &str) -> Vec<WhereFact> {
-        whereis::where_is(&self.view, &self.script, key)
+    pub fn locate_key(&self, key: &str) -> Vec<KeyLookupView> {
+        key_lookup::locate_key(&self.view, &self.script, key)
     }
 
     /// The title, or "Untitled".
@@ -228,12 +228,12 @@ impl Session {
     /// A share link that encodes the source.
     #[must_use]
     pub fn link(&self) -> String {
-        link_of(&self.text)
+        encode_link(&self.text)
     }
 
     #[must_use]
     pub fn link_with_seed(&self, seed: u64) -> String {
-        link_of(&self.text_with_seed(seed))
+        encode_link(&self.text_with_seed(seed))
     }
 
     /// The state at the playback position.
@@ -244,71 +244,73 @@ impl Session {
 
     /// In-flight messages without payloads. Cheaper than `snapshot` when there are many.
     #[must_use]
-    pub fn paths(&self) -> Vec<PathFact> {
-        snapshot::paths(&self.view)
+    pub fn message_paths(&self) -> Vec<MessagePathView> {
+        snapshot::message_paths(&self.view)
     }
 
     /// Indexes of the clusters of lab `P`.
     #[must_use]
-    pub fn of<P: Lab>(&self) -> Vec<usize> {
+    pub fn clusters_of<P: Lab>(&self) -> Vec<usize> {
         let scenario = &self.script.scenario;
-        let all = 0..scenario.parties().count();
-        all.filter(|at| scenario.party(*at).is_some_and(|spec| spec.kind.get::<P>().is_some()))
+        let all = 0..scenario.cluster_names().count();
+        all.filter(|at| scenario.cluster(*at).is_some_and(|spec| spec.kind.get::<P>().is_some()))
             .collect()
     }
 
     /// One cluster at the playback position, typed as lab `P`.
     #[must_use]
-    pub fn site<P: Lab>(&self, party: usize) -> Site<'_, P> {
-        Site::new(&self.view.world, &self.view.nodes, party)
+    pub fn site<P: Lab>(&self, cluster: usize) -> ClusterView<'_, P> {
+        ClusterView::new(&self.view.world, &self.view.nodes, cluster)
     }
 
     /// The clusters of lab `P` with their metrics, at the playback position.
-    pub fn views<P: Lab>(&self) -> impl Iterator<Item = View<'_, P>> {
+    pub fn views<P: Lab>(&self) -> impl Iterator<Item = LabView<'_, P>> {
         self.views_of(&self.view)
     }
 
     /// Like `views`, but at the frontier.
-    pub fn final_views<P: Lab>(&self) -> impl Iterator<Item = View<'_, P>> {
-        self.views_of(self.timeline.front())
+    pub fn final_views<P: Lab>(&self) -> impl Iterator<Item = LabView<'_, P>> {
+        self.views_of(self.timeline.frontier())
     }
 
     /// The current state of one cluster, or `None` if it belongs to another lab.
     #[must_use]
-    pub fn cluster_view<P: Lab>(&self, cluster: usize) -> Option<View<'_, P>> {
-        self.views().nth(self.of::<P>().iter().position(|index| *index == cluster)?)
+    pub fn cluster_view<P: Lab>(&self, cluster: usize) -> Option<LabView<'_, P>> {
+        self.views().nth(self.clusters_of::<P>().iter().position(|index| *index == cluster)?)
     }
 
-    fn views_of<'s, P: Lab>(&'s self, run: &'s Run) -> impl Iterator<Item = View<'s, P>> {
-        let Run { world, nodes, measures, .. } = run;
-        self.of::<P>().into_iter().filter_map(move |at| {
-            let (spec, measures) = (self.script.scenario.party(at)?, measures.clusters().get(at)?);
-            Some(View { site: Site::new(world, nodes, at), spec, measures })
+    fn views_of<'s, P: Lab>(&'s self, run: &'s Run) -> impl Iterator<Item = LabView<'s, P>> {
+        let Run { world, nodes, metrics, .. } = run;
+        self.clusters_of::<P>().into_iter().filter_map(move |at| {
+            let (spec, metrics) = (self.script.scenario.cluster(at)?, metrics.clusters().get(at)?);
+            Some(LabView { cluster: ClusterView::new(world, nodes, at), spec, metrics })
         })
     }
 
     /// The clusters of lab `P` at the playback position.
-    pub fn sites<P: Lab>(&self) -> impl Iterator<Item = Site<'_, P>> {
+    pub fn sites<P: Lab>(&self) -> impl Iterator<Item = ClusterView<'_, P>> {
         let (world, nodes) = (&self.view.world, &self.view.nodes);
-        self.of::<P>().into_iter().map(move |party| Site::new(world, nodes, party))
+        self.clusters_of::<P>()
+            .into_iter()
+            .map(move |cluster| ClusterView::new(world, nodes, cluster))
     }
 
     /// Up to `limit` keys with their replicas, sampled evenly in ring order.
     #[must_use]
-    pub fn keys(&self, cluster: u32, most: usize) -> Vec<KeyFact> {
-        snapshot::keys(&self.view, cluster as usize, most)
+    pub fn keys(&self, cluster: u32, limit: usize) -> Vec<RingKeyView> {
+        snapshot::keys(&self.view, cluster as usize, limit)
     }
 
     /// Key counts in `buckets` equal arcs of the ring.
     #[must_use]
-    pub fn density(&self, cluster: u32, stretches: usize) -> Vec<u32> {
-        let measures = self.view.measures.clusters().get(cluster as usize);
-        measures.map(|measures| measures.common.ledger.density(stretches)).unwrap_or_default()
+    pub fn density(&self, cluster: u32, buckets: usize) -> Vec<u32> {
+        let metrics = self.view.metrics.clusters().get(cluster as usize);
+        metrics.map(|metrics| metrics.common.ledger.density(buckets)).unwrap_or_default()
     }
 
     #[must_use]
     pub fn name(&self, node: NodeId) -> String {
-        self.timeline.front().nodes.name(node)
+        self.timeline.frontier().nodes.name(node)
     }
 
     /// Syntax highlighting as `(start, end, token class)`.
@@ -325,7 +327,7 @@ impl Session {
 
     /// One-based line of the last scheduled statement up to the playback position.
     #[must_use]
-    pub fn line_at_now(&self) -> Option<u32> {
+    pub fn current_line(&self) -> Option<u32> {
         let happened = self.script.schedule.partition_point(|due| due.at <= self.now());
         let timed = happened.checked_sub(1).and_then(|at| self.script.schedule.get(at));
         let last = timed.and_then(|due| self.script.statement(due.statement))?;

@@ -9,15 +9,15 @@ use alloc::vec::Vec;
 /// Qualifies a node name with its cluster if the scenario has several.
 #[must_use]
 pub(super) fn full_name(scenario: &Scenario, cluster: usize, short: &str) -> String {
-    match scenario.parties().nth(cluster) {
-        Some(party) if scenario.parties().count() > 1 => format!("{party}.{short}"),
+    match scenario.cluster_names().nth(cluster) {
+        Some(prefix) if scenario.cluster_names().count() > 1 => format!("{prefix}.{short}"),
         _ => String::from(short),
     }
 }
 
 /// The clusters selected by a name's prefix (all, without one), and the unqualified name.
 #[must_use]
-pub(super) fn split<'n>(scenario: &Scenario, name: &'n str) -> (Vec<usize>, &'n str) {
+pub(super) fn resolve_prefix<'n>(scenario: &Scenario, name: &'n str) -> (Vec<usize>, &'n str) {
     if let Some((prefix, short)) = name.split_once('.')
         && let Some(at) = scenario.clusters.iter().position(|cluster| cluster.name == prefix)
     {
@@ -30,28 +30,28 @@ impl Session {
     /// The next unused node name in one cluster or all: `n6` after `n5`. Skips nodes scheduled to
     /// join later.
     #[must_use]
-    pub fn next_name(&self, party: Option<usize>) -> String {
+    pub fn next_node_name(&self, target: Option<usize>) -> String {
         let scenario = self.scenario();
-        let is_meant = |cluster: usize| party.is_none_or(|party| party == cluster);
+        let is_target = |cluster: usize| target.is_none_or(|target| target == cluster);
         let number = |short: &str| short.strip_prefix('n')?.parse::<u32>().ok();
-        let mut most = 0;
-        for (_, spec) in scenario.clusters.iter().enumerate().filter(|it| is_meant(it.0)) {
-            most = most.max(spec.kind.capabilities().nodes(&spec.head));
+        let mut highest = 0;
+        for (_, spec) in scenario.clusters.iter().enumerate().filter(|it| is_target(it.0)) {
+            highest = highest.max(spec.kind.capabilities().nodes(&spec.common));
         }
         for statement in &scenario.statements {
-            let (Command::Join(names, _) | Command::Learn(names)) = &statement.what else {
+            let (Command::Join(names, _) | Command::AddLearner(names)) = &statement.command else {
                 continue;
             };
-            for (clusters, short) in names.iter().map(|name| split(scenario, name)) {
-                if clusters.into_iter().any(is_meant) {
-                    most = most.max(number(short).unwrap_or(0));
+            for (clusters, short) in names.iter().map(|name| resolve_prefix(scenario, name)) {
+                if clusters.into_iter().any(is_target) {
+                    highest = highest.max(number(short).unwrap_or(0));
                 }
             }
         }
-        for node in self.timeline.front().nodes.all().iter().filter(|it| is_meant(it.cluster)) {
-            most = most.max(number(&node.short).unwrap_or(0));
+        for node in self.timeline.frontier().nodes.all().iter().filter(|it| is_target(it.cluster)) {
+            highest = highest.max(number(&node.short_name).unwrap_or(0));
         }
-        let short = format!("n{}", most.saturating_add(1));
-        party.map_or(short.clone(), |party| full_name(scenario, party, &short))
+        let short = format!("n{}", highest.saturating_add(1));
+        target.map_or(short.clone(), |target| full_name(scenario, target, &short))
     }
 }

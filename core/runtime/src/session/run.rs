@@ -3,13 +3,13 @@
 //! Invariant: a clone of a `Run` is a checkpoint and continues exactly as the original would.
 
 use super::build;
-use super::describe::happening;
-use super::judge::Judge;
-use super::number::Source;
-use super::perform::perform;
-use super::script::{Due, Pending, REPEATS_MAX, Script};
-use crate::lab::measures::Measures;
-use crate::lab::{Built, Laws, Note, Process, Request, ScriptNote};
+use super::describe::trigger;
+use super::execute::execute;
+use super::expectations::ExpectationChecker;
+use super::metric_source::MetricSource;
+use super::script::{MAX_REPEATS, PendingTrigger, ScheduledStatement, Script};
+use crate::lab::metrics::RunMetrics;
+use crate::lab::{ClusterMonitor, ClusterState, Process, Request, ScriptEvent, TraceEvent};
 use crate::scenario::{Command, When};
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -17,15 +17,15 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
-use shardlab_base::{NodeId, Role, Span, Time};
+use shardlab_base::{Duration, NodeId, Role, Time};
 use shardlab_sim::trace::EVENTS_MAX;
-use shardlab_sim::{Event, Fault, Kind, Power, World};
+use shardlab_sim::{Event, Fault, PowerState, SimEventKind, World};
 use shardlab_storage::Key;
 
 /// Identifies an execution of a statement. Avoids statement indexes, because a run survives edits
 /// that shift them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Occasion {
+pub enum ExecutionId {
     /// Index into `Script::initial_statements`.
     Start(u32),
     /// Index into `Script::schedule`.
@@ -34,16 +34,16 @@ pub enum Occasion {
     Triggered(u32),
 }
 
-const IDLE_MAX: usize = 10_000;
+const MAX_NO_OPS: usize = 10_000;
 
 #[derive(Clone, Copy, Debug)]
-enum Order {
-    Scheduled(Due),
+enum NextStatement {
+    Scheduled(ScheduledStatement),
     /// The earliest delayed trigger.
-    Delayed(Pending),
+    Delayed(PendingTrigger),
 }
 
-impl Order {
+impl NextStatement {
     fn at(self) -> Time {
         match self {
             Self::Scheduled(due) => due.at,
@@ -53,16 +53,16 @@ impl Order {
 }
 
 /// Limit on statements that one step can trigger without time advancing.
-const CASCADE_MAX: u32 = 64;
+const MAX_CASCADE: u32 = 64;
 
 /// Limit on placement work per run. See `Run::work`.
-pub const WORK_MAX: u64 = crate::scenario::WORK_MAX;
+pub const MAX_PLACEMENT_COST: u64 = crate::scenario::MAX_PLACEMENT_COST;
 /// Work units per step, chosen to take less than a frame.
-const WORK_AT_ONCE: u64 = 250_000;
+const WORK_PER_STEP: u64 = 250_000;
 /// Work units that take about as long as one event.
-const WORK_AN_EVENT: u64 = 64;
+const WORK_PER_EVENT: u64 = 64;
 /// Work units that take about as long as processing one row.
-const WORK_A_ROW: u64 = 8;
+const WORK_PER_ROW: u64 = 8;
 
 /// Records that a run hit a resource limit before its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,12 +75,12 @@ pub struct Truncation {
 
 impl Truncation {
     #[must_use]
-    pub fn words(&self) -> String {
-        let (events, at) = (self.events, Span(self.at.0));
+    pub fn message(&self) -> String {
+        let (events, at) = (self.events, Duration(self.at.0));
         match self.by_work {
             true => format!(
                 "The run was cut at {at}, after {events} events: a placement analysis takes no more \
-                 than {WORK_MAX} steps in all."
+                 than {MAX_PLACEMENT_COST} steps in all."
             ),
             false => format!(
                 "The run was cut at {events} events, at {at}: a run has no more than {EVENTS_MAX}."
@@ -91,7 +91,7 @@ impl Truncation {
 
 /// Accumulated `skew` and `drift` settings for a list of node names.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClockWord {
+pub struct ClockOverride {
     names: Rc<[String]>,
     /// Wall clock offset in microseconds.
     skew: i64,
@@ -103,13 +103,13 @@ pub struct ClockWord {
 pub struct Run {
     pub world: World<Process>,
     pub nodes: NodeTable,
-    pub built: Rc<Vec<Built>>,
-    pub measures: Measures,
+    pub clusters: Rc<Vec<ClusterState>>,
+    pub metrics: RunMetrics,
     /// Invariant monitors by cluster; `None` for a cluster without nodes.
-    pub laws: Vec<Option<Laws>>,
-    pub judge: Judge,
+    pub monitors: Vec<Option<ClusterMonitor>>,
+    pub checker: ExpectationChecker,
     /// Kept for nodes that join later.
-    pub clocks: Vec<ClockWord>,
+    pub clock_overrides: Vec<ClockOverride>,
     /// The current caption and its start time.
     pub caption: Option<(Time, Rc<str>)>,
     /// Set once the run has ended.
@@ -117,24 +117,24 @@ pub struct Run {
     /// Set if a limit ended the run. Open expectations then remain undecided.
     pub truncated: Option<Truncation>,
     /// The most recently loaded keys, whose allocations clients share.
-    pub(super) loaded: Rc<[Key]>,
+    pub(super) loaded_keys: Rc<[Key]>,
     /// The nodes that `leader` last resolved to.
-    pub(super) led: Vec<NodeId>,
+    pub(super) resolved_leaders: Vec<NodeId>,
     /// The nodes that names such as `g1.leader` last resolved to.
-    pub(super) led_groups: Vec<(String, NodeId)>,
+    pub(super) resolved_group_leaders: Vec<(String, NodeId)>,
     /// Statement executions that had no effect.
-    idle: Vec<Occasion>,
+    no_ops: Vec<ExecutionId>,
     /// Execution count per trigger.
-    carried: Vec<u32>,
-    next: usize,
-    delayed: Vec<Pending>,
+    trigger_counts: Vec<u32>,
+    next_scheduled: usize,
+    delayed: Vec<PendingTrigger>,
     /// Indexes into `Script::triggers`.
     fired: Vec<u32>,
     /// Requests awaiting incremental preparation. The first is in progress.
-    awaited: VecDeque<(NodeId, Request)>,
+    deferred_requests: VecDeque<(NodeId, Request)>,
     work: u64,
     /// Row work reported through the execution budget. Affects only time slicing, never results.
-    watched: u64,
+    row_work: u64,
 }
 
 impl Run {
@@ -142,38 +142,47 @@ impl Run {
     #[must_use]
     pub fn new(script: &Script, out: &mut Vec<Event<Process>>) -> Self {
         let scenario = &script.scenario;
-        let places = scenario.sites.iter().map(|site| (site.name.clone(), site.nodes.clone()));
+        let locations =
+            scenario.locations.iter().map(|site| (site.name.clone(), site.nodes.clone()));
         let mut run = Self {
-            world: World::new(scenario.seed, build::base_links(scenario)),
-            nodes: NodeTable::new(scenario.parties(), &scenario.groups, places.collect()),
-            built: Rc::default(),
-            measures: Measures::new(scenario.clusters.iter().map(|it| &it.kind), script.end),
-            laws: Vec::new(),
-            judge: Judge::new(scenario),
-            clocks: Vec::new(),
+            world: World::new(scenario.seed, build::default_link_profile(scenario)),
+            nodes: NodeTable::new(scenario.cluster_names(), &scenario.groups, locations.collect()),
+            clusters: Rc::default(),
+            metrics: RunMetrics::new(scenario.clusters.iter().map(|it| &it.kind), script.end),
+            monitors: Vec::new(),
+            checker: ExpectationChecker::new(scenario),
+            clock_overrides: Vec::new(),
             caption: None,
             ended: None,
             truncated: None,
-            loaded: Rc::default(),
-            led: Vec::new(),
-            led_groups: Vec::new(),
-            idle: Vec::new(),
-            carried: alloc::vec![0; script.triggers.len()],
-            next: 0,
+            loaded_keys: Rc::default(),
+            resolved_leaders: Vec::new(),
+            resolved_group_leaders: Vec::new(),
+            no_ops: Vec::new(),
+            trigger_counts: alloc::vec![0; script.triggers.len()],
+            next_scheduled: 0,
             delayed: Vec::new(),
             fired: Vec::new(),
-            awaited: VecDeque::new(),
+            deferred_requests: VecDeque::new(),
             work: 0,
-            watched: 0,
+            row_work: 0,
         };
         build::build(&mut run, script, out);
-        let first = |party: usize| {
-            let at = run.nodes.all().iter().position(|entry| entry.cluster == party)?;
+        let first = |cluster: usize| {
+            let at = run.nodes.all().iter().position(|entry| entry.cluster == cluster)?;
             run.world.config(NodeId(at as u32)).map(|config| config.new_monitor())
         };
-        run.laws = (0..scenario.parties().count()).map(first).collect();
-        let (measures, laws, nodes, world) = (&run.measures, &run.laws[..], &run.nodes, &run.world);
-        run.judge.begin(Source { measures, laws, nodes, world, scenario, now: Time::ZERO });
+        run.monitors = (0..scenario.cluster_names().count()).map(first).collect();
+        let (metrics, monitors, nodes, world) =
+            (&run.metrics, &run.monitors[..], &run.nodes, &run.world);
+        run.checker.observe_initial(MetricSource {
+            metrics,
+            monitors,
+            nodes,
+            world,
+            scenario,
+            now: Time::ZERO,
+        });
         run
     }
 
@@ -185,23 +194,26 @@ impl Run {
     /// Returns `None` if nothing more is due before the end of the run.
     #[must_use]
     #[inline]
-    pub fn due(&self, script: &Script) -> Option<Time> {
+    pub fn next_event_time(&self, script: &Script) -> Option<Time> {
         if self.ended.is_some() {
             return None;
         }
-        if !self.awaited.is_empty() {
+        if !self.deferred_requests.is_empty() {
             return Some(self.now());
         }
-        let next = Time::earlier(self.next_order(script).map(Order::at), self.world.due())?;
+        let next = Time::earlier(
+            self.next_statement(script).map(NextStatement::at),
+            self.world.next_due(),
+        )?;
         (next <= script.end).then_some(next)
     }
 
-    fn next_order(&self, script: &Script) -> Option<Order> {
-        let scheduled = script.schedule.get(self.next).copied();
+    fn next_statement(&self, script: &Script) -> Option<NextStatement> {
+        let scheduled = script.schedule.get(self.next_scheduled).copied();
         match (scheduled, self.delayed.first().copied()) {
-            (Some(one), Some(two)) if two.at < one.at => Some(Order::Delayed(two)),
-            (Some(one), _) => Some(Order::Scheduled(one)),
-            (None, two) => two.map(Order::Delayed),
+            (Some(one), Some(two)) if two.at < one.at => Some(NextStatement::Delayed(two)),
+            (Some(one), _) => Some(NextStatement::Scheduled(one)),
+            (None, two) => two.map(NextStatement::Delayed),
         }
     }
 
@@ -209,191 +221,198 @@ impl Run {
     /// ended.
     pub fn step(&mut self, script: &Script, out: &mut Vec<Event<Process>>) -> bool {
         let first = out.len();
-        if self.due(script).is_none() || self.is_full() {
+        if self.next_event_time(script).is_none() || self.is_at_limit() {
             self.finish(script);
             return false;
         }
-        if !self.awaited.is_empty() {
-            self.work_out(out);
-            self.read(script, out, first);
+        if !self.deferred_requests.is_empty() {
+            self.step_preparation(out);
+            self.observe_events(script, out, first);
             return true;
         }
-        let order = self.next_order(script);
-        let first_in_line = |order: &Order| self.world.due().is_none_or(|due| order.at() <= due);
-        match order.filter(first_in_line) {
-            Some(order) => {
-                self.world.wait(order.at());
-                let (statement, occasion) = match order {
-                    Order::Scheduled(due) => {
-                        self.next += 1;
-                        let place = self.next as u32 - 1;
-                        (script.statement(due.statement), Occasion::Scheduled(place))
+        let upcoming = self.next_statement(script);
+        let is_due_first =
+            |upcoming: &NextStatement| self.world.next_due().is_none_or(|due| upcoming.at() <= due);
+        match upcoming.filter(is_due_first) {
+            Some(upcoming) => {
+                self.world.advance_to(upcoming.at());
+                let (statement, execution) = match upcoming {
+                    NextStatement::Scheduled(due) => {
+                        self.next_scheduled += 1;
+                        let index = self.next_scheduled as u32 - 1;
+                        (script.statement(due.statement), ExecutionId::Scheduled(index))
                     }
-                    Order::Delayed(pending) => {
+                    NextStatement::Delayed(pending) => {
                         self.delayed.remove(0);
                         let trigger = pending.trigger;
-                        (script.triggered(trigger), Occasion::Triggered(trigger))
+                        (script.trigger_statement(trigger), ExecutionId::Triggered(trigger))
                     }
                 };
                 if let Some(statement) = statement {
-                    self.carry_out(script, &statement.what, occasion, out);
+                    self.execute_statement(script, &statement.command, execution, out);
                 }
             }
             None => {
                 self.world.step(out);
             }
         }
-        self.read(script, out, first);
-        if let Some(watch) = script.watch {
-            self.watched += u64::from(watch.take_rows()) * WORK_A_ROW;
+        self.observe_events(script, out, first);
+        if let Some(budget) = script.budget {
+            self.row_work += u64::from(budget.take_rows()) * WORK_PER_ROW;
         }
         true
     }
 
     /// Executes a command and records whether it was a no-op.
     #[cold]
-    pub(super) fn carry_out(
+    pub(super) fn execute_statement(
         &mut self,
         script: &Script,
         command: &Command,
-        occasion: Occasion,
+        execution: ExecutionId,
         out: &mut Vec<Event<Process>>,
     ) {
         let first = out.len();
-        let uncut = self.world.network().cuts().is_empty();
-        perform(self, script, command, out);
-        if let Occasion::Triggered(trigger) = occasion
-            && let Some(count) = self.carried.get_mut(trigger as usize)
+        let was_connected = self.world.network().partitions().is_empty();
+        execute(self, script, command, out);
+        if let ExecutionId::Triggered(trigger) = execution
+            && let Some(count) = self.trigger_counts.get_mut(trigger as usize)
         {
             *count += 1;
         }
-        let heard = |event: &Event<Process>| self.world.power(event.node) != Power::Down;
+        let was_received =
+            |event: &Event<Process>| self.world.power(event.node) != PowerState::Down;
         let changed = match command {
             // A request to a crashed node is traced but has no effect.
-            Command::Own(_) | Command::Split(..) | Command::Merge(..) | Command::Move(..) => {
-                out[first..].iter().any(heard) || self.is_working()
+            Command::Lab(_) | Command::Split(..) | Command::Merge(..) | Command::Move(..) => {
+                out[first..].iter().any(was_received) || self.is_preparing()
             }
-            Command::Heal => !uncut,
+            Command::Heal => !was_connected,
             // Already expanded into individual statements.
             Command::Nemesis(_) => true,
-            _ => out.len() > first || self.is_working(),
+            _ => out.len() > first || self.is_preparing(),
         };
-        if !changed && self.idle.len() < IDLE_MAX {
-            self.idle.push(occasion);
+        if !changed && self.no_ops.len() < MAX_NO_OPS {
+            self.no_ops.push(execution);
         }
     }
 
     #[must_use]
-    pub fn idle(&self) -> &[Occasion] {
-        &self.idle
+    pub fn no_ops(&self) -> &[ExecutionId] {
+        &self.no_ops
     }
 
     /// Returns `(executions, no-ops)` for each statement.
     #[must_use]
-    pub fn tally(&self, script: &Script) -> Vec<(u32, u32)> {
+    pub fn execution_counts(&self, script: &Script) -> Vec<(u32, u32)> {
         let statements = &script.scenario.statements;
-        let mut tally = alloc::vec![(0, 0); statements.len()];
-        let at_start: Vec<u32> = script.at_start().map(|(number, _)| number).collect();
-        let mut done = |number: Option<u32>, times: u32, idle: u32| {
-            if let Some(of) = number.and_then(|number| tally.get_mut(number as usize)) {
-                *of = (of.0 + times, of.1 + idle);
+        let mut counts = alloc::vec![(0, 0); statements.len()];
+        let at_start: Vec<u32> = script.initial_statements().map(|(number, _)| number).collect();
+        let mut done = |number: Option<u32>, times: u32, no_ops: u32| {
+            if let Some(of) = number.and_then(|number| counts.get_mut(number as usize)) {
+                *of = (of.0 + times, of.1 + no_ops);
             }
         };
         for number in &at_start {
             done(Some(*number), 1, 0);
         }
-        for due in &script.schedule[..self.next] {
+        for due in &script.schedule[..self.next_scheduled] {
             done(Some(due.statement), 1, 0);
         }
-        for (trigger, times) in script.triggers.iter().zip(&self.carried) {
+        for (trigger, times) in script.triggers.iter().zip(&self.trigger_counts) {
             done(Some(*trigger), *times, 0);
         }
-        for occasion in &self.idle {
-            let number = match *occasion {
-                Occasion::Start(place) => at_start.get(place as usize).copied(),
-                Occasion::Scheduled(place) => {
-                    script.schedule.get(place as usize).map(|due| due.statement)
+        for execution in &self.no_ops {
+            let number = match *execution {
+                ExecutionId::Start(index) => at_start.get(index as usize).copied(),
+                ExecutionId::Scheduled(index) => {
+                    script.schedule.get(index as usize).map(|due| due.statement)
                 }
-                Occasion::Triggered(trigger) => script.triggers.get(trigger as usize).copied(),
+                ExecutionId::Triggered(trigger) => script.triggers.get(trigger as usize).copied(),
             };
             done(number, 0, 1);
         }
-        tally
+        counts
     }
 
     /// Records a clock setting for nodes that later join under one of `names`.
-    pub(super) fn set_clocks(&mut self, names: &[String], skew: i64, drift: Option<i32>) {
-        let known = self.clocks.iter().position(|word| *word.names == *names);
-        let mut word = match known {
+    pub(super) fn record_clock_override(
+        &mut self,
+        names: &[String],
+        skew: i64,
+        drift: Option<i32>,
+    ) {
+        let known = self.clock_overrides.iter().position(|clock| *clock.names == *names);
+        let mut clock = match known {
             // The latest drift wins, so an entry that sets one moves to the end.
-            Some(at) => self.clocks.remove(at),
-            None => ClockWord { names: names.into(), skew: 0, drift: None },
+            Some(at) => self.clock_overrides.remove(at),
+            None => ClockOverride { names: names.into(), skew: 0, drift: None },
         };
-        word.skew = word.skew.saturating_add(skew);
-        word.drift = drift.or(word.drift);
+        clock.skew = clock.skew.saturating_add(skew);
+        clock.drift = drift.or(clock.drift);
         match known.filter(|_| drift.is_none()) {
-            Some(at) => self.clocks.insert(at, word),
-            None => self.clocks.push(word),
+            Some(at) => self.clock_overrides.insert(at, clock),
+            None => self.clock_overrides.push(clock),
         }
     }
 
     /// Applies matching clock overrides to a new node.
-    pub(super) fn furnish_clocks(&mut self, node: NodeId) {
-        for word in &self.clocks {
-            if word.names.iter().any(|name| self.nodes.means(name, node)) {
-                self.world.preset_clock(node, word.skew, word.drift);
+    pub(super) fn apply_clock_overrides(&mut self, node: NodeId) {
+        for clock in &self.clock_overrides {
+            if clock.names.iter().any(|name| self.nodes.resolves_to(name, node)) {
+                self.world.preset_clock(node, clock.skew, clock.drift);
             }
         }
     }
 
-    fn is_full(&self) -> bool {
-        self.world.seq() >= EVENTS_MAX || self.work >= WORK_MAX
+    fn is_at_limit(&self) -> bool {
+        self.world.seq() >= EVENTS_MAX || self.work >= MAX_PLACEMENT_COST
     }
 
     /// Work units spent so far: one per node, ring point or slot examined for a key. Includes row
     /// work if there is an execution budget.
     #[must_use]
     pub fn work(&self) -> u64 {
-        self.work + self.watched
+        self.work + self.row_work
     }
 
     /// Computation so far, measured in events, with work units converted by cost.
     #[must_use]
     pub fn progress(&self) -> u64 {
-        u64::from(self.world.seq()) + self.work() / WORK_AN_EVENT
+        u64::from(self.world.seq()) + self.work() / WORK_PER_EVENT
     }
 
     /// Whether a machine is preparing a request. Simulated time does not advance meanwhile.
     #[must_use]
-    pub fn is_working(&self) -> bool {
-        !self.awaited.is_empty()
+    pub fn is_preparing(&self) -> bool {
+        !self.deferred_requests.is_empty()
     }
 
     /// Returns `(done, total)` for the request being prepared.
     #[must_use]
-    pub fn preparing(&self) -> Option<(usize, usize)> {
-        let (node, _) = self.awaited.front()?;
-        self.world.machine(*node)?.preparing()
+    pub fn prepare_progress(&self) -> Option<(usize, usize)> {
+        let (node, _) = self.deferred_requests.front()?;
+        self.world.machine(*node)?.prepare_progress()
     }
 
     /// Queues a request to be prepared incrementally and delivered before any other event.
     pub(super) fn prepare(&mut self, node: NodeId, request: Request) {
-        self.awaited.push_back((node, request));
+        self.deferred_requests.push_back((node, request));
     }
 
     /// Advances preparation of the first deferred request and delivers it when ready.
     #[cold]
-    fn work_out(&mut self, out: &mut Vec<Event<Process>>) {
-        let Some((node, request)) = self.awaited.front() else { return };
+    fn step_preparation(&mut self, out: &mut Vec<Event<Process>>) {
+        let Some((node, request)) = self.deferred_requests.front() else { return };
         if let Some(machine) = self.world.machine_mut(*node) {
-            let mut left = WORK_AT_ONCE;
-            let ready = machine.prepare(request, &mut left);
-            self.work += WORK_AT_ONCE - left;
+            let mut remaining = WORK_PER_STEP;
+            let ready = machine.prepare(request, &mut remaining);
+            self.work += WORK_PER_STEP - remaining;
             if !ready {
                 return;
             }
         }
-        if let Some((node, request)) = self.awaited.pop_front() {
+        if let Some((node, request)) = self.deferred_requests.pop_front() {
             self.world.request(node, request, out);
         }
     }
@@ -401,31 +420,31 @@ impl Run {
     #[cold]
     fn finish(&mut self, script: &Script) {
         if self.ended.is_none() {
-            let full = self.is_full();
-            let end = if full { self.now() } else { script.end.max(self.now()) };
-            if !full {
+            let at_limit = self.is_at_limit();
+            let end = if at_limit { self.now() } else { script.end.max(self.now()) };
+            if !at_limit {
                 // Nothing is due before the end, so nothing is skipped.
-                self.world.wait(end.min(self.world.due().unwrap_or(end)));
+                self.world.advance_to(end.min(self.world.next_due().unwrap_or(end)));
             }
             self.ended = Some(end);
-            let (by_work, events) = (self.work >= WORK_MAX, self.world.seq());
-            self.truncated = full.then_some(Truncation { by_work, events, at: end });
-            self.look(script, end, self.world.seq());
+            let (by_work, events) = (self.work >= MAX_PLACEMENT_COST, self.world.seq());
+            self.truncated = at_limit.then_some(Truncation { by_work, events, at: end });
+            self.check_expectations(script, end, self.world.seq());
         }
     }
 
     /// Observes `out[first..]`, including events appended by triggers.
-    fn read(&mut self, script: &Script, out: &mut Vec<Event<Process>>, first: usize) {
+    fn observe_events(&mut self, script: &Script, out: &mut Vec<Event<Process>>, first: usize) {
         let (mut at, mut cascade) = (first, 0);
         while at < out.len() {
-            self.read_one(script, out, &mut at, &mut cascade);
+            self.observe_event(script, out, &mut at, &mut cascade);
         }
     }
 
     /// Feeds `out[*at]` to metrics, monitors and triggers, and advances `at`. Triggered statements
     /// append to `out` and increment `cascade`.
     #[inline]
-    pub(super) fn read_one(
+    pub(super) fn observe_event(
         &mut self,
         script: &Script,
         out: &mut Vec<Event<Process>>,
@@ -436,107 +455,114 @@ impl Run {
         *at += 1;
         let (node, now) = (event.node, event.at);
         let actor = self.nodes.get(node).map(|actor| (actor.cluster, actor.role));
-        let before = self.measures.changes();
-        let mut broken = false;
+        let before = self.metrics.revision();
+        let mut violated = false;
         if let Some((cluster, role)) = actor {
-            if let (Kind::Delivered { from }, Role::Storage | Role::Replica) = (&event.kind, role) {
-                self.measures.arrived(cluster, *from);
+            if let (SimEventKind::Delivered { from }, Role::Storage | Role::Replica) =
+                (&event.kind, role)
+            {
+                self.metrics.record_delivery(cluster, *from);
                 // Count the delivered message, which was queued until now.
                 if let Some(load) = self.world.load(node) {
-                    self.measures.lines.see(node, now, load.queue + 1);
+                    self.metrics.queue_peaks.record(node, now, load.queue + 1);
                 }
-                if let Some(work) = self.world.last_work(node) {
-                    self.measures.worked(cluster, work, now);
+                if let Some(work) = self.world.last_processed(node) {
+                    self.metrics.record_processing(cluster, work, now);
                 }
             }
-            self.measures.read(cluster, event);
-            if Laws::sees(event)
-                && let Some(laws) = self.laws.get_mut(cluster).and_then(Option::as_mut)
+            self.metrics.consume_event(cluster, event);
+            if ClusterMonitor::observes(event)
+                && let Some(monitor) = self.monitors.get_mut(cluster).and_then(Option::as_mut)
             {
-                broken = self.measures.watch(laws, event, (&self.world, &self.nodes, cluster));
+                violated =
+                    self.metrics.run_monitor(monitor, event, (&self.world, &self.nodes, cluster));
             }
         }
-        if matches!(event.kind, Kind::Fault(Fault::Cut { .. } | Fault::Healed)) {
-            self.rewired(event);
+        if matches!(event.kind, SimEventKind::Fault(Fault::Partitioned { .. } | Fault::Healed)) {
+            self.observe_partition_change(event);
         }
-        let has_changed = self.measures.changes() != before;
+        let has_changed = self.metrics.revision() != before;
         // Fast path: most messages and timers affect no expectation or trigger.
-        let is_plain = !matches!(event.kind, Kind::Noted(_) | Kind::Fault(_));
-        if !is_plain || broken || has_changed || !script.triggers.is_empty() {
-            self.react(script, (out, *at - 1), (broken, has_changed), cascade);
+        let is_plain = !matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_));
+        if !is_plain || violated || has_changed || !script.triggers.is_empty() {
+            self.check_and_trigger(script, (out, *at - 1), (violated, has_changed), cascade);
         }
     }
 
     /// Partition events belong to no node, so every cluster's monitor sees them.
     #[cold]
-    fn rewired(&mut self, event: &Event<Process>) {
-        for (party, laws) in self.laws.iter_mut().enumerate() {
-            if let Some(laws) = laws {
-                self.measures.watch(laws, event, (&self.world, &self.nodes, party));
+    fn observe_partition_change(&mut self, event: &Event<Process>) {
+        for (cluster, monitor) in self.monitors.iter_mut().enumerate() {
+            if let Some(monitor) = monitor {
+                self.metrics.run_monitor(monitor, event, (&self.world, &self.nodes, cluster));
             }
         }
     }
 
     /// Updates expectations and fires triggers for `out[at]`.
     #[inline(never)]
-    fn react(
+    fn check_and_trigger(
         &mut self,
         script: &Script,
         (out, at): (&mut Vec<Event<Process>>, usize),
-        (broken, has_changed): (bool, bool),
+        (violated, has_changed): (bool, bool),
         cascade: &mut u32,
     ) {
         let event = &out[at];
         let (node, seq, now) = (event.node, event.seq, event.at);
         let mut stop = false;
         match &event.kind {
-            Kind::Noted(Note::Script(ScriptNote::Said(text))) => {
+            SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Caption(text))) => {
                 self.caption = Some((now, text.clone()));
             }
-            Kind::Noted(Note::Script(ScriptNote::Stopped)) => stop = true,
-            Kind::Fault(fault) if *fault != Fault::Started => self.judge.fault(now),
+            SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Stopped)) => stop = true,
+            SimEventKind::Fault(fault) if *fault != Fault::Started => {
+                self.checker.record_fault(now)
+            }
             _ => {}
         }
         let mut fired = match script.triggers.is_empty() {
             true => Vec::new(),
-            false => self.triggered(script, event.at, happening(event)),
+            false => self.fire_triggers(script, event.at, trigger(event)),
         };
-        if broken {
-            fired.extend(self.triggered(script, event.at, Some(("broken", node))));
+        if violated {
+            fired.extend(self.fire_triggers(script, event.at, Some(("broken", node))));
         }
         if has_changed {
-            self.look(script, now, seq);
+            self.check_expectations(script, now, seq);
         }
         if stop {
             self.ended = Some(now);
-            self.look(script, now, seq);
+            self.check_expectations(script, now, seq);
         }
         for mut pending in fired {
             *cascade += 1;
-            if pending.at <= now && *cascade > CASCADE_MAX {
+            if pending.at <= now && *cascade > MAX_CASCADE {
                 // Delay mutually triggering statements so that time advances.
-                pending.at = now + Span::millis(1);
+                pending.at = now + Duration::millis(1);
             }
             if pending.at > now {
-                let place = self.delayed.partition_point(|other| *other <= pending);
-                self.delayed.insert(place, pending);
-            } else if let Some(statement) = script.triggered(pending.trigger) {
-                let occasion = Occasion::Triggered(pending.trigger);
-                self.carry_out(script, &statement.what, occasion, out);
+                let index = self.delayed.partition_point(|other| *other <= pending);
+                self.delayed.insert(index, pending);
+            } else if let Some(statement) = script.trigger_statement(pending.trigger) {
+                let execution = ExecutionId::Triggered(pending.trigger);
+                self.execute_statement(script, &statement.command, execution, out);
             }
         }
     }
 
-    fn look(&mut self, script: &Script, now: Time, seq: u32) {
-        let (measures, laws, nodes) = (&self.measures, &self.laws[..], &self.nodes);
+    fn check_expectations(&mut self, script: &Script, now: Time, seq: u32) {
+        let (metrics, monitors, nodes) = (&self.metrics, &self.monitors[..], &self.nodes);
         let world = &self.world;
-        self.judge
-            .look(Source { measures, laws, nodes, world, scenario: &script.scenario, now }, seq);
+        self.checker.observe(
+            MetricSource { metrics, monitors, nodes, world, scenario: &script.scenario, now },
+            seq,
+        );
     }
 
     /// The delayed triggers and the indexes of all triggers fired so far.
     #[must_use]
-    pub fn pending(&self) -> (&[Pending], &[u32]) {
+    pub fn pending(&self) -> (&[PendingTrigger], &[u32]) {
         (&self.delayed, &self.fired)
     }
 
@@ -548,38 +574,44 @@ impl Run {
     }
 
     /// Marks the triggers that match an event as fired and returns their pending executions.
-    fn triggered(
+    fn fire_triggers(
         &mut self,
         script: &Script,
         at: Time,
         happened: Option<(&'static str, NodeId)>,
-    ) -> Vec<Pending> {
+    ) -> Vec<PendingTrigger> {
         let mut fired = Vec::new();
-        let Some((word, about)) = happened else { return fired };
+        let Some((keyword, subject)) = happened else { return fired };
         for (trigger, number) in (0..).zip(&script.triggers) {
             let Some(statement) = script.statement(*number) else { continue };
-            let When::On { node, event: wanted, again, delay } = &statement.when else { continue };
-            let fits = wanted == word
-                && node.as_ref().is_none_or(|name| self.nodes.meant(name).contains(&about));
-            if fits && (*again || !self.fired.contains(&trigger)) {
+            let When::On { node, event: expected, repeats, delay } = &statement.when else {
+                continue;
+            };
+            let is_match = expected == keyword
+                && node.as_ref().is_none_or(|name| self.nodes.resolve(name).contains(&subject));
+            if is_match && (*repeats || !self.fired.contains(&trigger)) {
                 if !self.fired.contains(&trigger) {
                     self.fired.push(trigger);
                 }
                 // Bound the backlog that a burst of events can create.
-                if self.delayed.len() < REPEATS_MAX {
-                    fired.push(Pending { at: at + *delay, trigger });
+                if self.delayed.len() < MAX_REPEATS {
+                    fired.push(PendingTrigger { at: at + *delay, trigger });
                 }
             }
         }
         fired
     }
 
-    pub(super) fn say(&mut self, text: &str, out: &mut Vec<Event<Process>>) {
-        self.world.note(NodeId::WORLD, Note::Script(ScriptNote::Said(text.into())), out);
+    pub(super) fn emit_caption(&mut self, text: &str, out: &mut Vec<Event<Process>>) {
+        self.world.record(
+            NodeId::WORLD,
+            TraceEvent::Script(ScriptEvent::Caption(text.into())),
+            out,
+        );
     }
 
     /// Ends the run at the current time.
     pub(super) fn stop(&mut self, out: &mut Vec<Event<Process>>) {
-        self.world.note(NodeId::WORLD, Note::Script(ScriptNote::Stopped), out);
+        self.world.record(NodeId::WORLD, TraceEvent::Script(ScriptEvent::Stopped), out);
     }
 }

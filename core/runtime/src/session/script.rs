@@ -1,14 +1,14 @@
 //! A scenario compiled into a time-ordered schedule and a list of triggers.
 
 use super::key_cache::KeyCache;
-use super::source::Files;
+use super::key_source::Files;
 use crate::scenario::{Command, Scenario, Statement, When};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Time, Watch};
+use shardlab_base::{BudgetRef, Time};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Due {
+pub struct ScheduledStatement {
     pub at: Time,
     /// Index into `Scenario::statements`.
     pub statement: u32,
@@ -19,7 +19,7 @@ pub struct Due {
 /// Stores a trigger index because edits shift statement indexes, whereas a run survives an edit
 /// only if its triggers are unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Pending {
+pub struct PendingTrigger {
     pub at: Time,
     /// Index into `Script::triggers`.
     pub trigger: u32,
@@ -29,7 +29,7 @@ pub struct Pending {
 pub struct Script {
     pub scenario: Scenario,
     /// Timed statements in order, with repetitions expanded.
-    pub schedule: Vec<Due>,
+    pub schedule: Vec<ScheduledStatement>,
     /// Indexes of the `on` statements.
     pub triggers: Vec<u32>,
     pub end: Time,
@@ -37,16 +37,16 @@ pub struct Script {
     pub files: Rc<Files>,
     pub key_cache: Rc<KeyCache>,
     /// Real-time limit per event, for interactive sessions.
-    pub watch: Watch,
+    pub budget: BudgetRef,
 }
 
 /// Limit on repetitions of one statement.
-pub(super) const REPEATS_MAX: usize = crate::scenario::work::REPEATS_MAX as usize;
+pub(super) const MAX_REPEATS: usize = crate::scenario::cost::MAX_REPEATS as usize;
 /// Repetitions are no longer expanded once the schedule has this length.
-const SCHEDULE_MAX: usize = 200_000;
+const MAX_SCHEDULE_LEN: usize = 200_000;
 /// Time simulated after the last statement if the scenario sets no end.
-const AFTERMATH: u64 = 5_000_000;
-const END_LEAST: u64 = 10_000_000;
+const DEFAULT_TAIL_MICROS: u64 = 5_000_000;
+const MIN_DEFAULT_END_MICROS: u64 = 10_000_000;
 
 impl Script {
     #[must_use]
@@ -57,21 +57,23 @@ impl Script {
             When::Start | When::On { .. } => None,
         });
         let last = last.max().unwrap_or(0);
-        let end = scenario.end.unwrap_or(Time(last.saturating_add(AFTERMATH).max(END_LEAST)));
+        let end = scenario
+            .end
+            .unwrap_or(Time(last.saturating_add(DEFAULT_TAIL_MICROS).max(MIN_DEFAULT_END_MICROS)));
         let mut schedule = Vec::new();
         let mut triggers = Vec::new();
         for (number, statement) in (0..).zip(&scenario.statements) {
             match &statement.when {
                 When::Start => {}
-                When::At(at) => schedule.push(Due { at: *at, statement: number }),
+                When::At(at) => schedule.push(ScheduledStatement { at: *at, statement: number }),
                 When::Every { every, from, until } => {
                     let until = until.unwrap_or(end).min(end);
                     let mut at = *from;
-                    for _ in 0..REPEATS_MAX {
-                        if at > until || schedule.len() >= SCHEDULE_MAX {
+                    for _ in 0..MAX_REPEATS {
+                        if at > until || schedule.len() >= MAX_SCHEDULE_LEN {
                             break;
                         }
-                        schedule.push(Due { at, statement: number });
+                        schedule.push(ScheduledStatement { at, statement: number });
                         at += *every;
                     }
                 }
@@ -80,7 +82,7 @@ impl Script {
         }
         schedule.sort();
         let key_cache = Rc::new(key_cache);
-        Self { scenario, schedule, triggers, end, files, key_cache, watch: None }
+        Self { scenario, schedule, triggers, end, files, key_cache, budget: None }
     }
 
     #[must_use]
@@ -90,34 +92,35 @@ impl Script {
 
     /// The untimed statements with their indexes, excluding settings already applied while building
     /// the world.
-    pub fn at_start(&self) -> impl Iterator<Item = (u32, &Statement)> {
+    pub fn initial_statements(&self) -> impl Iterator<Item = (u32, &Statement)> {
         let all = (0..).zip(&self.scenario.statements);
         all.filter(|(_, it)| {
             it.when == When::Start
-                && !is_ground(&it.what)
-                && !matches!(it.what, Command::Weight(..))
+                && !is_environment_setting(&it.command)
+                && !matches!(it.command, Command::Weight(..))
         })
     }
 
     #[must_use]
-    pub fn triggered(&self, trigger: u32) -> Option<&Statement> {
+    pub fn trigger_statement(&self, trigger: u32) -> Option<&Statement> {
         self.statement(*self.triggers.get(trigger as usize)?)
     }
 
     /// The time before which both scripts produce the same run; `None` if nothing can be reused.
     #[must_use]
-    pub fn agrees_until(&self, other: &Self) -> Option<Time> {
+    pub fn divergence_time(&self, other: &Self) -> Option<Time> {
         let (a, b) = (&self.scenario, &other.scenario);
-        let timeless =
+        let is_unscheduled =
             |statement: &&Statement| !matches!(statement.when, When::At(_) | When::Every { .. });
         let fixed = |scenario: &Scenario| {
-            let kept = scenario.statements.iter().filter(timeless);
-            kept.map(|statement| (statement.when.clone(), statement.what.clone()))
+            let items = scenario.statements.iter().filter(is_unscheduled);
+            items
+                .map(|statement| (statement.when.clone(), statement.command.clone()))
                 .collect::<Vec<_>>()
         };
-        let claims = |scenario: &Scenario| {
-            let kept = scenario.expectations.iter();
-            kept.map(|e| (e.negated, e.mood, e.claim.clone())).collect::<Vec<_>>()
+        let assertions = |scenario: &Scenario| {
+            let items = scenario.expectations.iter();
+            items.map(|e| (e.negated, e.quantifier, e.assertion.clone())).collect::<Vec<_>>()
         };
         // The end time matters because it determines the bucket width of metric series.
         let same = a.seed == b.seed
@@ -125,19 +128,20 @@ impl Script {
             && a.clusters == b.clusters
             && a.tables == b.tables
             && a.groups == b.groups
-            && a.sites == b.sites
+            && a.locations == b.locations
             && Rc::ptr_eq(&self.files, &other.files)
             && a.bugs == b.bugs
             && a.loads == b.loads
             && fixed(a) == fixed(b)
-            && claims(a) == claims(b);
+            && assertions(a) == assertions(b);
         if !same {
             return None;
         }
-        let what =
-            |script: &'_ Self, due: &Due| script.statement(due.statement).map(|s| s.what.clone());
+        let command = |script: &'_ Self, due: &ScheduledStatement| {
+            script.statement(due.statement).map(|s| s.command.clone())
+        };
         for (one, two) in self.schedule.iter().zip(&other.schedule) {
-            if one.at != two.at || what(self, one) != what(other, two) {
+            if one.at != two.at || command(self, one) != command(other, two) {
                 return Some(one.at.min(two.at));
             }
         }
@@ -149,7 +153,7 @@ impl Script {
 
 /// Whether the command, if untimed, is applied before any node starts.
 #[must_use]
-pub fn is_ground(command: &Command) -> bool {
+pub fn is_environment_setting(command: &Command) -> bool {
     matches!(
         command,
         Command::Link { .. }

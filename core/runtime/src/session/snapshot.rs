@@ -1,29 +1,30 @@
 //! Builds view models from the current state of a run.
 
 use super::fact::{
-    CaptionFact, ClusterFact, CutFact, FLIGHTS_MAX, FlightFact, KeyFact, NodeFact, PathFact,
-    PointFact, Role, Snapshot, Standing,
+    CaptionView, ClusterSnapshot, InFlightMessageView, MAX_LISTED_MESSAGES, MemberStatus,
+    MessagePathView, NetworkPartitionView, NodeSnapshot, RingKeyView, RingPointView, Role,
+    Snapshot,
 };
 use super::run::Run;
 use super::script::Script;
-use crate::lab::{MapFact, Process};
+use crate::lab::{PlacementView, Process};
 use crate::scenario::ClusterSpec;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::machine::{Machine, WriteError};
-use shardlab_base::text::direction::isolated;
-use shardlab_base::{NodeId, Span, Time};
+use shardlab_base::text::bidi::isolate_rtl;
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::Strategy;
-use shardlab_sim::{Flight, Power, Side};
+use shardlab_sim::{InFlightMessage, NodeSelector, PowerState};
 
 #[must_use]
 pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
-    let (flights, flight_count) = flights(run);
-    let parties = (0..).zip(run.built.iter());
-    let maps = parties.map(|(party, built)| built.map(&run.world, &run.nodes, party));
-    let maps: Vec<Option<MapFact>> = maps.collect();
+    let (flights, flight_count) = in_flight_views(run);
+    let clusters = (0..).zip(run.clusters.iter());
+    let maps = clusters.map(|(index, built)| built.placement_view(&run.world, &run.nodes, index));
+    let maps: Vec<Option<PlacementView>> = maps.collect();
     Snapshot {
         now: run.now(),
         clusters: (0..)
@@ -31,33 +32,39 @@ pub fn snapshot(run: &Run, script: &Script) -> Snapshot {
             .map(|(at, spec)| cluster(run, at, spec, maps.get(at).and_then(Option::as_ref)))
             .collect(),
         nodes: nodes(run, &maps),
-        flights,
-        flight_count,
+        in_flight: flights,
+        in_flight_count: flight_count,
         streams: maps.into_iter().flatten().flat_map(|map| map.streams).collect(),
-        cuts: cuts(run),
+        partitions: partitions(run),
         caption: run
             .caption
             .as_ref()
-            .map(|(at, text)| CaptionFact { at: *at, text: String::from(&**text) }),
+            .map(|(at, text)| CaptionView { at: *at, text: String::from(&**text) }),
     }
 }
 
-fn cluster(run: &Run, at: usize, spec: &ClusterSpec, map: Option<&MapFact>) -> ClusterFact {
-    let vnodes = match &spec.head.strategy {
+fn cluster(
+    run: &Run,
+    at: usize,
+    spec: &ClusterSpec,
+    map: Option<&PlacementView>,
+) -> ClusterSnapshot {
+    let vnodes = match &spec.common.strategy {
         Strategy::Ring { vnodes, .. } | Strategy::Bounded { vnodes, .. } => *vnodes,
         _ => 0,
     };
-    let ledger = &run.measures.clusters()[at].common.ledger;
+    let ledger = &run.metrics.clusters()[at].common.ledger;
     let points = map.map_or(&[][..], |map| &map.points);
-    let doing =
-        map.and_then(|map| map.doing.clone().or_else(|| away(run, map.members.keys().copied())));
-    ClusterFact {
+    let activity = map.and_then(|map| {
+        map.activity.clone().or_else(|| describe_down_nodes(run, map.members.keys().copied()))
+    });
+    ClusterSnapshot {
         name: spec.name.clone(),
-        strategy: String::from(spec.kind.capabilities().word(&spec.head)),
+        strategy: String::from(spec.kind.capabilities().keyword(&spec.common)),
         vnodes,
-        replicas: spec.head.replicas,
+        replicas: spec.common.replicas,
         epoch: map.map_or(0, |map| map.epoch),
-        doing,
+        activity,
         keys: ledger.keys(),
         unavailable: ledger.unavailable(),
         lost: ledger.lost(),
@@ -65,17 +72,17 @@ fn cluster(run: &Run, at: usize, spec: &ClusterSpec, map: Option<&MapFact>) -> C
         moved_bytes: ledger.copied().bytes,
         points: points
             .iter()
-            .map(|(position, node)| PointFact { position: *position, node: *node })
+            .map(|(position, node)| RingPointView { position: *position, node: *node })
             .collect(),
-        pieces: map.map_or_else(Vec::new, |map| map.pieces.clone()),
+        slot_runs: map.map_or_else(Vec::new, |map| map.slot_runs.clone()),
     }
 }
 
-fn away(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option<String> {
-    let mut down = nodes.filter(|node| run.world.power(*node) != Power::Up);
-    let name = |node| run.nodes.get(node).map_or("", |entry| &*entry.short);
+fn describe_down_nodes(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option<String> {
+    let mut down = nodes.filter(|node| run.world.power(*node) != PowerState::Up);
+    let name = |node| run.nodes.get(node).map_or("", |entry| &*entry.short_name);
     Some(match (down.next()?, down.count()) {
-        (node, 0) if run.world.power(node) == Power::Paused => {
+        (node, 0) if run.world.power(node) == PowerState::Paused => {
             format!("{} is paused", name(node))
         }
         (node, 0) => format!("{} is down", name(node)),
@@ -83,15 +90,15 @@ fn away(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option<String> {
     })
 }
 
-fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
+fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
     let cost = |id: NodeId| run.world.load(id).map_or(0, |load| load.message.0);
     // The lowest per-message cost among each cluster's storage nodes.
-    let mut least = alloc::vec![u64::MAX; run.built.len()];
+    let mut min_cost = alloc::vec![u64::MAX; run.clusters.len()];
     for (number, actor) in (0..).zip(run.nodes.all()) {
-        if let (Role::Storage | Role::Replica, Some(least)) =
-            (actor.role, least.get_mut(actor.cluster))
+        if let (Role::Storage | Role::Replica, Some(min_cost)) =
+            (actor.role, min_cost.get_mut(actor.cluster))
         {
-            *least = cost(NodeId(number)).min(*least);
+            *min_cost = cost(NodeId(number)).min(*min_cost);
         }
     }
     (0..)
@@ -100,32 +107,32 @@ fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
             let id = NodeId(number);
             let map = maps.get(actor.cluster).and_then(Option::as_ref);
             let member = map.and_then(|map| map.members.get(&id));
-            let standing = match (actor.role, map) {
+            let status = match (actor.role, map) {
                 // Without a placement map, every storage node is serving.
-                (Role::Storage, None) => Standing::Serving,
-                _ => member.map_or(Standing::Outside, |member| member.standing),
+                (Role::Storage, None) => MemberStatus::Serving,
+                _ => member.map_or(MemberStatus::NonMember, |member| member.status),
             };
-            let holding = run.measures.clusters()[actor.cluster].common.ledger.holding(id);
-            let peers = least.get(actor.cluster).copied().unwrap_or(u64::MAX);
-            NodeFact {
+            let usage = run.metrics.clusters()[actor.cluster].common.ledger.usage(id);
+            let peer_cost = min_cost.get(actor.cluster).copied().unwrap_or(u64::MAX);
+            NodeSnapshot {
                 id,
                 name: actor.name.to_string(),
                 cluster: actor.cluster as u32,
                 role: actor.role,
                 power: run.world.power(id),
-                standing,
+                member_status: status,
                 may_leave: member.is_some_and(|member| member.may_leave),
                 weight: member.map_or(100, |member| member.weight),
-                keys: holding.keys,
-                bytes: holding.bytes,
+                keys: usage.keys,
+                bytes: usage.bytes,
                 share: member.map_or(0, |member| member.share),
                 clock_error: run.world.clock(id).error(run.now()),
-                unsafe_writes: run.world.unsafe_writes(id) as u32,
+                unsynced_writes: run.world.undurable_writes(id) as u32,
                 queue: run.world.load(id).map(|load| load.queue),
-                busy: run.world.load(id).map_or(0, |load| share_of(load.worked, run.now())),
-                ails: ails(run, id, cost(id), peers),
-                slowed: run.world.network().slowness(id) != 100,
-                signs: run.world.machine(id).map_or_else(Vec::new, |process| process.signs()),
+                busy: run.world.load(id).map_or(0, |load| utilization(load.busy_time, run.now())),
+                fault_labels: fault_labels(run, id, cost(id), peer_cost),
+                slowed: run.world.network().slowdown(id) != 100,
+                badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
                 state: state(run, id),
             }
         })
@@ -134,65 +141,66 @@ fn nodes(run: &Run, maps: &[Option<MapFact>]) -> Vec<NodeFact> {
 
 /// Labels for a node's hardware faults. `cost` is its per-message cost and `peer_cost` the lowest
 /// in its cluster.
-fn ails(run: &Run, node: NodeId, cost: u64, peers: u64) -> Vec<String> {
-    let over_peers = cost.saturating_mul(100).checked_div(peers).unwrap_or(0).max(100);
-    let costly = (cost > 0 && peers == 0).then(|| format!("{} a message", Span(cost)));
+fn fault_labels(run: &Run, node: NodeId, cost: u64, peer_cost: u64) -> Vec<String> {
+    let relative_cost = cost.saturating_mul(100).checked_div(peer_cost).unwrap_or(0).max(100);
+    let costly = (cost > 0 && peer_cost == 0).then(|| format!("{} a message", Duration(cost)));
     let disk = run.world.disk(node);
-    let slow = u64::from(run.world.slowness(node)).saturating_mul(over_peers) / 100;
-    let refused = run.world.refused(node).map(|why| match why {
+    let slow = u64::from(run.world.slowdown(node)).saturating_mul(relative_cost) / 100;
+    let write_error = run.world.last_write_error(node).map(|why| match why {
         WriteError::Full => String::from("disk full"),
         WriteError::Failed => String::from("disk failed"),
     });
-    let times = |slow: u64, words: &str| {
+    let format_factor = |slow: u64, label: &str| {
         (slow != 100).then(|| match slow % 100 {
-            0 => format!("{words} {}×", slow / 100),
-            rest => format!("{words} {}.{rest:02}×", slow / 100),
+            0 => format!("{label} {}×", slow / 100),
+            rest => format!("{label} {}.{rest:02}×", slow / 100),
         })
     };
-    let links = times(run.world.network().slowness(node).into(), "links slow");
-    let slow = times(slow, "slow");
-    let lies = disk.lie.is_some().then(|| String::from("disk lies"));
-    let fails = (disk.fails > 0 && refused.is_none()).then(|| String::from("disk errors"));
-    [refused, lies, fails, costly, slow, links].into_iter().flatten().collect()
+    let links = format_factor(run.world.network().slowdown(node).into(), "links slow");
+    let slow = format_factor(slow, "slow");
+    let lies = disk.durability_lag.is_some().then(|| String::from("disk lies"));
+    let fails =
+        (disk.failure_ppm > 0 && write_error.is_none()).then(|| String::from("disk errors"));
+    [write_error, lies, fails, costly, slow, links].into_iter().flatten().collect()
 }
 
 /// `span` as a share of the elapsed time, in millionths.
-fn share_of(span: Span, now: Time) -> u32 {
+fn utilization(span: Duration, now: Time) -> u32 {
     (u128::from(span.0) * 1_000_000 / u128::from(now.0.max(1))).min(1_000_000) as u32
 }
 
 /// The machine's state as `(label, value)`, or its disk contents if it is down.
 fn state(run: &Run, node: NodeId) -> Vec<(String, String)> {
     if let Some(machine) = run.world.machine(node) {
-        return machine.rows(&run.nodes);
+        return machine.state_fields(&run.nodes);
     }
     let Some(durable) = run.world.durable(node) else { return Vec::new() };
     let on_disk = run.world.config(node).and_then(|config| config.describe_disk(durable));
-    let used = run.world.disk(node).size.map(|size| {
+    let used = run.world.disk(node).capacity.map(|size| {
         let used = Process::disk_bytes(durable);
         (String::from("Its disk"), format!("{used} B of {size} B are taken"))
     });
     on_disk.map(|text| (String::from("On its disk"), text)).into_iter().chain(used).collect()
 }
 
-fn flights(run: &Run) -> (Vec<FlightFact>, u32) {
-    let (flights, count) = soonest(run);
+fn in_flight_views(run: &Run) -> (Vec<InFlightMessageView>, u32) {
+    let (flights, count) = earliest_arrivals(run);
     let mut numbers: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
     let flights = flights
         .into_iter()
         .map(|(flight, message)| {
             let number = numbers.entry((flight.from, flight.to)).or_default();
             *number += 1;
-            FlightFact {
+            InFlightMessageView {
                 seq: flight.sent,
                 from: flight.from,
                 to: flight.to,
-                left: flight.left,
+                sent_at: flight.sent_at,
                 due: flight.due,
                 bytes: flight.bytes,
                 kind: message.kind(),
-                form: message.form(),
-                text: isolated(message.text(&run.nodes)),
+                class: message.form(),
+                text: isolate_rtl(message.text(&run.nodes)),
                 number: *number,
             }
         })
@@ -201,50 +209,52 @@ fn flights(run: &Run) -> (Vec<FlightFact>, u32) {
 }
 
 /// The next `MAX_LISTED_MESSAGES` messages to arrive, and the total in flight.
-fn soonest(run: &Run) -> (Vec<(Flight, &<Process as Machine>::Message)>, u32) {
-    let all: Vec<_> = run.world.flights().collect();
-    let places = all.iter().enumerate();
+fn earliest_arrivals(run: &Run) -> (Vec<(InFlightMessage, &<Process as Machine>::Message)>, u32) {
+    let all: Vec<_> = run.world.in_flight().collect();
+    let indexed = all.iter().enumerate();
     let mut keys: Vec<(Time, u32, usize)> =
-        places.map(|(place, (flight, _))| (flight.due, flight.sent, place)).collect();
+        indexed.map(|(index, (flight, _))| (flight.due, flight.sent, index)).collect();
     keys.sort();
-    let soonest = keys.into_iter().take(FLIGHTS_MAX).map(|(.., place)| all[place]);
+    let soonest = keys.into_iter().take(MAX_LISTED_MESSAGES).map(|(.., index)| all[index]);
     (soonest.collect(), all.len() as u32)
 }
 
 /// Up to `MAX_LISTED_MESSAGES` in-flight messages, unordered and without payloads.
 #[must_use]
-pub fn paths(run: &Run) -> Vec<PathFact> {
-    let path = |(flight, message): (Flight, &<Process as Machine>::Message)| PathFact {
-        from: flight.from,
-        to: flight.to,
-        left: flight.left,
-        due: flight.due,
-        form: message.form(),
-    };
-    run.world.flights().take(FLIGHTS_MAX).map(path).collect()
+pub fn message_paths(run: &Run) -> Vec<MessagePathView> {
+    let path =
+        |(flight, message): (InFlightMessage, &<Process as Machine>::Message)| MessagePathView {
+            from: flight.from,
+            to: flight.to,
+            sent_at: flight.sent_at,
+            due: flight.due,
+            class: message.form(),
+        };
+    run.world.in_flight().take(MAX_LISTED_MESSAGES).map(path).collect()
 }
 
-fn cuts(run: &Run) -> Vec<CutFact> {
-    let nodes = |side: &Side| match side {
-        Side::These(nodes) => nodes.clone(),
-        Side::AllBut(_) => Vec::new(),
+fn partitions(run: &Run) -> Vec<NetworkPartitionView> {
+    let nodes = |side: &NodeSelector| match side {
+        NodeSelector::Only(nodes) => nodes.clone(),
+        NodeSelector::AllExcept(_) => Vec::new(),
     };
-    let cuts = run.world.network().cuts().iter();
-    cuts.map(|cut| CutFact {
-        left: nodes(&cut.left),
-        right: nodes(&cut.right),
-        one_way: cut.one_way,
-    })
-    .collect()
+    let partitions = run.world.network().partitions().iter();
+    partitions
+        .map(|partition| NetworkPartitionView {
+            left: nodes(&partition.left),
+            right: nodes(&partition.right),
+            one_way: partition.one_way,
+        })
+        .collect()
 }
 
 /// Up to `limit` keys of a cluster, sampled evenly in ring order.
 #[must_use]
-pub fn keys(run: &Run, cluster: usize, most: usize) -> Vec<KeyFact> {
-    let Some(measures) = run.measures.clusters().get(cluster) else { return Vec::new() };
-    let sample = measures.common.ledger.sample(most).into_iter();
+pub fn keys(run: &Run, cluster: usize, limit: usize) -> Vec<RingKeyView> {
+    let Some(metrics) = run.metrics.clusters().get(cluster) else { return Vec::new() };
+    let sample = metrics.common.ledger.sample(limit).into_iter();
     sample
-        .map(|(key, holders)| KeyFact {
+        .map(|(key, holders)| RingKeyView {
             key: String::from(key.text()),
             position: key.position(),
             holders,

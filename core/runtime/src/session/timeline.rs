@@ -1,32 +1,32 @@
 //! The computed part of a run: its trace, timeline markers and checkpoints.
 
-use super::describe::{cut_text, fact, rule_text};
-use super::fact::{EventFact, Lane, Lanes, MarkFact, OperationBar};
+use super::describe::{event_view, format_link_rule, format_partition};
+use super::fact::{EventView, MarkerView, OperationBar, TimelineLane, TimelineLanes};
 use super::run::Run;
 use super::script::Script;
-use super::start::Start;
-use super::terms::Terms;
-use crate::lab::{Alert, Note, Process, ScriptNote};
+use super::startup::Startup;
+use super::terms::LeaderTerms;
+use crate::lab::{Alert, Process, ScriptEvent, TraceEvent};
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::direction::isolated;
-use shardlab_base::told::Mark;
-use shardlab_base::{NodeId, Patience, Span, Time, Watch};
+use shardlab_base::description::TimelineMarker;
+use shardlab_base::text::bidi::isolate_rtl;
+use shardlab_base::{BudgetRef, Duration, ExecutionBudget, NodeId, Time};
 use shardlab_sim::trace::EVENTS_MAX;
-use shardlab_sim::{Event, Fault, Kind, Trace};
+use shardlab_sim::{Event, Fault, SimEventKind, Trace};
 
 #[derive(Clone, Debug)]
 pub struct Timeline {
     trace: Trace<Process>,
-    front: Run,
+    frontier: Run,
     checkpoints: Vec<Run>,
-    marks: Marks,
+    markers: Markers,
     events: Vec<Event<Process>>,
     /// Present until startup completes.
-    starting: Option<Start>,
+    startup: Option<Startup>,
     halt: Halt,
     /// Set when the caller will not seek backward.
-    pub is_one_way: bool,
+    pub skip_checkpoints: bool,
 }
 
 /// Handling of an event that exceeds the execution budget.
@@ -35,16 +35,16 @@ enum Halt {
     /// No event has exceeded the budget.
     None,
     /// An event at this time was interrupted. The frontier is inconsistent and must be rolled back.
-    Stopped(Time),
+    Interrupted(Time),
     /// The frontier must stay before this time.
     Before(Time),
     /// The user has lifted the limit.
-    Never,
+    Disabled,
 }
 
 /// Limits for one call to `Timeline::extend_to`.
 #[derive(Clone, Copy, Debug)]
-pub struct Budget {
+pub struct StepBudget {
     /// Work units, as counted by `Run::work`.
     pub work: u64,
     pub events: u32,
@@ -52,36 +52,36 @@ pub struct Budget {
 
 /// Timeline markers, each tagged with its event's sequence number.
 #[derive(Clone, Debug, Default)]
-struct Marks {
+struct Markers {
     /// The first start event of each node.
     started: Vec<(NodeId, u32)>,
-    faults: Vec<MarkFact>,
-    notes: Vec<MarkFact>,
-    captions: Vec<MarkFact>,
+    faults: Vec<MarkerView>,
+    notes: Vec<MarkerView>,
+    captions: Vec<MarkerView>,
     /// Rejected administrative commands.
-    refusals: Vec<MarkFact>,
+    rejections: Vec<MarkerView>,
     /// Descriptions of network events. The events carry only a partition or rule ID, which cannot
     /// be resolved after it is removed.
     links: Vec<(u32, String)>,
-    terms: Terms,
+    terms: LeaderTerms,
 }
 
 /// Minimum distance between checkpoints, in units of `Run::progress`.
-const SPACING: u64 = 8_192;
+const MIN_CHECKPOINT_GAP: u64 = 8_192;
 /// Most checkpoints kept per run.
-pub const CHECKPOINTS_MAX: usize = 36;
+pub const MAX_CHECKPOINTS: usize = 36;
 /// Higher limit for labs with expensive events, to shorten the replay on each seek.
-pub const CLOSE_MAX: usize = 64;
+pub const MAX_DENSE_CHECKPOINTS: usize = 64;
 /// Beyond this much work, fewer checkpoints are kept: each may hold the placement of a million
 /// keys.
-const HEAVY: u64 = 200_000_000;
-const HEAVY_MAX: usize = 12;
+const HEAVY_WORK_THRESHOLD: u64 = 200_000_000;
+const MAX_HEAVY_CHECKPOINTS: usize = 12;
 /// Limit per lane; the timeline could not show more distinctly.
-const MARKS_MAX: usize = 4_000;
+const MAX_MARKERS: usize = 4_000;
 
-fn checkpoints(script: &Script) -> usize {
+fn checkpoint_limit(script: &Script) -> usize {
     let is_slow = script.scenario.clusters.iter().any(|it| it.kind.lab().has_heavy_events);
-    if is_slow { CLOSE_MAX } else { CHECKPOINTS_MAX }
+    if is_slow { MAX_DENSE_CHECKPOINTS } else { MAX_CHECKPOINTS }
 }
 
 impl Timeline {
@@ -94,7 +94,7 @@ impl Timeline {
     /// Creates a timeline and runs startup synchronously.
     #[must_use]
     pub fn new(script: &Script) -> Self {
-        let mut timeline = Self::begin(script);
+        let mut timeline = Self::unstarted(script);
         let mut work = u64::MAX;
         while !timeline.start(script, &mut work) && timeline.halt == Halt::None {}
         timeline
@@ -102,54 +102,54 @@ impl Timeline {
 
     /// Creates a timeline. Call `start` until it returns true before extending it.
     #[must_use]
-    pub fn begin(script: &Script) -> Self {
+    pub fn unstarted(script: &Script) -> Self {
         let mut events = Vec::new();
-        let front = Run::new(script, &mut events);
+        let frontier = Run::new(script, &mut events);
         Self {
             trace: Trace::default(),
-            checkpoints: alloc::vec![front.clone()],
-            front,
-            marks: Marks::default(),
+            checkpoints: alloc::vec![frontier.clone()],
+            frontier,
+            markers: Markers::default(),
             events,
-            starting: Some(Start::default()),
+            startup: Some(Startup::default()),
             halt: Halt::None,
-            is_one_way: false,
+            skip_checkpoints: false,
         }
     }
 
     /// Spends about `work` units on startup. Returns true once the run has started.
     pub fn start(&mut self, script: &Script, work: &mut u64) -> bool {
-        let watch = self.watch(script);
-        let Some(starting) = &mut self.starting else { return true };
+        let budget = self.active_budget(script);
+        let Some(startup) = &mut self.startup else { return true };
         if matches!(self.halt, Halt::Before(_)) {
             return false;
         }
-        watch.inspect(|watch| watch.begin());
-        let has_begun = starting.step(&mut self.front, script, work, &mut self.events);
-        if watch.is_some_and(Patience::end) {
-            *self = Self { halt: Halt::Before(Time::ZERO), ..Self::begin(script) };
+        budget.inspect(|budget| budget.begin());
+        let has_begun = startup.step(&mut self.frontier, script, work, &mut self.events);
+        if budget.is_some_and(ExecutionBudget::end) {
+            *self = Self { halt: Halt::Before(Time::ZERO), ..Self::unstarted(script) };
             return false;
         }
         if !has_begun {
             return false;
         }
-        self.starting = None;
+        self.startup = None;
         self.record();
-        self.checkpoints = alloc::vec![self.front.clone()];
+        self.checkpoints = alloc::vec![self.frontier.clone()];
         true
     }
 
     /// The budget that may interrupt the next event.
-    fn watch(&self, script: &Script) -> Watch {
-        script.watch.filter(|_| self.halt == Halt::None)
+    fn active_budget(&self, script: &Script) -> BudgetRef {
+        script.budget.filter(|_| self.halt == Halt::None)
     }
 
     /// The time of the over-budget event, if any.
     #[must_use]
     pub fn halted(&self) -> Option<Time> {
         match self.halt {
-            Halt::Stopped(at) | Halt::Before(at) => Some(at),
-            Halt::None | Halt::Never => None,
+            Halt::Interrupted(at) | Halt::Before(at) => Some(at),
+            Halt::None | Halt::Disabled => None,
         }
     }
 
@@ -157,40 +157,40 @@ impl Timeline {
     #[must_use]
     pub fn is_at_halt(&self, script: &Script) -> bool {
         match self.halt {
-            Halt::Stopped(_) => true,
-            Halt::Before(at) => self.front.due(script).is_none_or(|due| due >= at),
-            Halt::None | Halt::Never => false,
+            Halt::Interrupted(_) => true,
+            Halt::Before(at) => self.frontier.next_event_time(script).is_none_or(|due| due >= at),
+            Halt::None | Halt::Disabled => false,
         }
     }
 
     /// Lets all further events run to completion.
-    pub fn insist(&mut self) {
-        self.halt = Halt::Never;
+    pub fn lift_time_limit(&mut self) {
+        self.halt = Halt::Disabled;
     }
 
     #[must_use]
-    pub fn insists(&self) -> bool {
-        self.halt == Halt::Never
+    pub fn is_time_limit_lifted(&self) -> bool {
+        self.halt == Halt::Disabled
     }
 
     /// If an event was interrupted, restores the frontier from a checkpoint and returns true.
-    pub fn back_off(&mut self, view: &Run) -> bool {
-        let Halt::Stopped(at) = self.halt else { return false };
-        self.rewrite(at, view);
+    pub fn roll_back_interrupted(&mut self, view: &Run) -> bool {
+        let Halt::Interrupted(at) = self.halt else { return false };
+        self.invalidate_from(at, view);
         self.halt = Halt::Before(at);
         true
     }
 
     /// Returns `None` once the run has started.
     #[must_use]
-    pub fn starting(&self) -> Option<u64> {
-        self.starting.as_ref().map(Start::done)
+    pub fn startup_work_done(&self) -> Option<u64> {
+        self.startup.as_ref().map(Startup::work_done)
     }
 
     /// The furthest state computed.
     #[must_use]
-    pub fn front(&self) -> &Run {
-        &self.front
+    pub fn frontier(&self) -> &Run {
+        &self.frontier
     }
 
     /// All events up to the frontier.
@@ -201,22 +201,24 @@ impl Timeline {
 
     /// Advances the frontier by about `max_events` units of `Run::progress`. Returns true once the
     /// run has ended.
-    pub fn extend(&mut self, script: &Script, most: u32) -> bool {
-        let goal = self.front.progress() + u64::from(most);
-        while self.front.ended.is_none() && self.front.progress() < goal && !self.is_at_halt(script)
+    pub fn extend(&mut self, script: &Script, max_events: u32) -> bool {
+        let goal = self.frontier.progress() + u64::from(max_events);
+        while self.frontier.ended.is_none()
+            && self.frontier.progress() < goal
+            && !self.is_at_halt(script)
         {
             self.extend_by_one(script);
         }
-        self.front.ended.is_some()
+        self.frontier.ended.is_some()
     }
 
     /// Advances the frontier through `time`. Returns false if `limit` or a halt stops it first.
-    pub fn extend_to(&mut self, script: &Script, moment: Time, most: Budget) -> bool {
-        let goal = self.front.work().saturating_add(most.work);
-        let last = self.front.world.seq().saturating_add(most.events);
-        while self.front.due(script).is_some_and(|due| due <= moment) {
-            if self.front.work() >= goal
-                || self.front.world.seq() >= last
+    pub fn extend_to(&mut self, script: &Script, time: Time, limit: StepBudget) -> bool {
+        let goal = self.frontier.work().saturating_add(limit.work);
+        let last = self.frontier.world.seq().saturating_add(limit.events);
+        while self.frontier.next_event_time(script).is_some_and(|due| due <= time) {
+            if self.frontier.work() >= goal
+                || self.frontier.world.seq() >= last
                 || self.is_at_halt(script)
             {
                 return false;
@@ -225,11 +227,11 @@ impl Timeline {
                 break;
             }
         }
-        if self.halted().is_some_and(|halt| halt <= moment) {
+        if self.halted().is_some_and(|halt| halt <= time) {
             return false;
         }
-        if moment >= script.end {
-            while self.front.ended.is_none() {
+        if time >= script.end {
+            while self.frontier.ended.is_none() {
                 self.extend_by_one(script);
             }
         }
@@ -237,15 +239,16 @@ impl Timeline {
     }
 
     fn extend_by_one(&mut self, script: &Script) -> bool {
-        let watch = self.watch(script).inspect(|watch| watch.begin());
-        let running = self.front.step(script, &mut self.events);
-        if watch.is_some_and(Patience::end) {
+        let budget = self.active_budget(script).inspect(|budget| budget.begin());
+        let running = self.frontier.step(script, &mut self.events);
+        if budget.is_some_and(ExecutionBudget::end) {
             self.events.clear();
-            self.halt = Halt::Stopped(self.front.now());
+            self.halt = Halt::Interrupted(self.frontier.now());
             return false;
         }
         self.record();
-        if !self.is_one_way && !self.front.is_working() && self.wants_checkpoint(script) {
+        if !self.skip_checkpoints && !self.frontier.is_preparing() && self.should_checkpoint(script)
+        {
             self.checkpoint(script);
         }
         running
@@ -253,73 +256,79 @@ impl Timeline {
 
     #[cold]
     fn checkpoint(&mut self, script: &Script) {
-        self.checkpoints.push(self.front.clone());
-        let most = if self.front.work() < HEAVY { checkpoints(script) } else { HEAVY_MAX };
-        while self.checkpoints.len() > most {
-            self.forget_a_checkpoint();
+        self.checkpoints.push(self.frontier.clone());
+        let limit = if self.frontier.work() < HEAVY_WORK_THRESHOLD {
+            checkpoint_limit(script)
+        } else {
+            MAX_HEAVY_CHECKPOINTS
+        };
+        while self.checkpoints.len() > limit {
+            self.evict_checkpoint();
         }
     }
 
     /// Spaces checkpoints evenly over the run's length, extrapolated from the current event rate.
     /// Denser ones would be evicted later, leaving gaps twice as long.
-    fn wants_checkpoint(&self, script: &Script) -> bool {
-        let (front, Some(last)) = (&self.front, self.checkpoints.last()) else { return true };
-        let gap = front.progress().saturating_sub(last.progress());
-        if gap < SPACING {
+    fn should_checkpoint(&self, script: &Script) -> bool {
+        let (frontier, Some(last)) = (&self.frontier, self.checkpoints.last()) else { return true };
+        let gap = frontier.progress().saturating_sub(last.progress());
+        if gap < MIN_CHECKPOINT_GAP {
             return false;
         }
-        let events = u64::from(front.world.seq().saturating_sub(last.world.seq()));
-        let (took, left) = (front.now().since(last.now()), script.end.since(front.now()));
+        let events = u64::from(frontier.world.seq().saturating_sub(last.world.seq()));
+        let (elapsed, remaining) =
+            (frontier.now().since(last.now()), script.end.since(frontier.now()));
         // The number of further events that this gap allows for. Runs on every event, so avoids
         // division.
-        let Some(room) = (gap * (checkpoints(script) as u64 - 1)).checked_sub(front.progress())
+        let Some(headroom) =
+            (gap * (checkpoint_limit(script) as u64 - 1)).checked_sub(frontier.progress())
         else {
             return false;
         };
-        room >= EVENTS_MAX.saturating_sub(front.world.seq()).into()
-            || events.saturating_mul(left.0) < (room + 1).saturating_mul(took.0.max(1))
+        headroom >= EVENTS_MAX.saturating_sub(frontier.world.seq()).into()
+            || events.saturating_mul(remaining.0) < (headroom + 1).saturating_mul(elapsed.0.max(1))
     }
 
     /// Evicts the checkpoint whose removal leaves the smallest gap.
-    fn forget_a_checkpoint(&mut self) {
-        let ways =
+    fn evict_checkpoint(&mut self) {
+        let gaps =
             self.checkpoints.windows(3).map(|three| three[2].progress() - three[0].progress());
-        let shortest = (1..).zip(ways).min_by_key(|(_, way)| *way);
-        if let Some((place, _)) = shortest {
-            self.checkpoints.remove(place);
+        let shortest = (1..).zip(gaps).min_by_key(|(_, gap)| *gap);
+        if let Some((index, _)) = shortest {
+            self.checkpoints.remove(index);
         }
     }
 
     fn record(&mut self) {
         for event in &self.events {
-            if matches!(event.kind, Kind::Noted(_) | Kind::Fault(_)) {
-                self.marks.read(event, &self.front);
+            if matches!(event.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_)) {
+                self.markers.record_event(event, &self.frontier);
             }
         }
         self.trace.append(&mut self.events);
     }
 
     #[must_use]
-    pub fn fact(&self, event: &Event<Process>) -> EventFact {
-        let fact = fact(event, &self.front.nodes);
-        match self.marks.links_at(event.seq) {
-            Some(text) => EventFact { text: isolated(text.into()), ..fact },
-            None => fact,
+    pub fn describe_event(&self, event: &Event<Process>) -> EventView {
+        let view = event_view(event, &self.frontier.nodes);
+        match self.markers.links_at(event.seq) {
+            Some(text) => EventView { text: isolate_rtl(text.into()), ..view },
+            None => view,
         }
     }
 
     /// The latest checkpoint at or before `time`.
     #[must_use]
-    pub fn checkpoint_at(&self, moment: Time) -> &Run {
-        let behind = self.checkpoints.partition_point(|run| run.now() <= moment);
-        &self.checkpoints[behind.saturating_sub(1)]
+    pub fn checkpoint_at(&self, time: Time) -> &Run {
+        let end = self.checkpoints.partition_point(|run| run.now() <= time);
+        &self.checkpoints[end.saturating_sub(1)]
     }
 
     /// The latest checkpoint before event `seq`.
     #[must_use]
     pub fn checkpoint_before(&self, seq: u32) -> &Run {
-        let behind = self.checkpoints.partition_point(|run| run.world.seq() < seq.max(1));
-        &self.checkpoints[behind.saturating_sub(1)]
+        let end = self.checkpoints.partition_point(|run| run.world.seq() < seq.max(1));
+        &self.checkpoints[end.saturating_sub(1)]
     }
 
     /// Discards everything computed from `time` on, rolling the frontier back to an earlier
@@ -327,173 +336,188 @@ impl Timeline {
     ///
     /// If `view` precedes `time` it becomes a checkpoint, because replaying even one event can take
     /// seconds.
-    pub fn rewrite(&mut self, moment: Time, view: &Run) {
-        if self.halted().is_none_or(|halt| halt >= moment) {
+    pub fn invalidate_from(&mut self, time: Time, view: &Run) {
+        if self.halted().is_none_or(|halt| halt >= time) {
             self.halt = Halt::None;
         }
-        let kept = self.checkpoints.partition_point(|run| run.now() < moment).max(1);
-        self.checkpoints.truncate(kept);
-        let is_known = view.now() < moment && view.world.seq() <= self.front.world.seq();
-        let is_further = view.world.seq() > self.checkpoints[kept - 1].world.seq();
-        if is_known && is_further && view.ended.is_none() && view.preparing().is_none() {
-            if kept >= HEAVY_MAX {
-                self.forget_a_checkpoint();
+        let retained = self.checkpoints.partition_point(|run| run.now() < time).max(1);
+        self.checkpoints.truncate(retained);
+        let is_known = view.now() < time && view.world.seq() <= self.frontier.world.seq();
+        let is_further = view.world.seq() > self.checkpoints[retained - 1].world.seq();
+        if is_known && is_further && view.ended.is_none() && view.prepare_progress().is_none() {
+            if retained >= MAX_HEAVY_CHECKPOINTS {
+                self.evict_checkpoint();
             }
             self.checkpoints.push(view.clone());
         }
-        if self.front.now() < moment && self.front.ended.is_none() {
+        if self.frontier.now() < time && self.frontier.ended.is_none() {
             return;
         }
-        self.front = self.checkpoint_at(moment).clone();
-        let len = self.front.world.seq();
+        self.frontier = self.checkpoint_at(time).clone();
+        let len = self.frontier.world.seq();
         self.trace.truncate(len);
-        self.marks.forget(len);
+        self.markers.truncate(len);
     }
 
     /// Timeline lanes up to the frontier, without verdicts.
     #[must_use]
-    pub fn lanes(&self) -> Lanes {
-        let stretches = crate::metric::series::STRETCHES as usize;
-        let mut operations = alloc::vec![OperationBar::default(); stretches];
-        let mut stretch = Span::ZERO;
-        let mut notes = self.marks.notes.clone();
-        for (party, measures) in self.front.measures.clusters().iter().enumerate() {
-            let name = self.front.nodes.party(party);
-            for Alert { at, text, is_over } in measures.tenants.alerts(self.front.now()) {
+    pub fn lanes(&self) -> TimelineLanes {
+        let buckets = crate::metric::series::SERIES_BUCKETS as usize;
+        let mut operations = alloc::vec![OperationBar::default(); buckets];
+        let mut stretch = Duration::ZERO;
+        let mut notes = self.markers.notes.clone();
+        for (cluster, metrics) in self.frontier.metrics.clusters().iter().enumerate() {
+            let name = self.frontier.nodes.cluster_name(cluster);
+            for Alert { at, text, is_resolved: is_over } in metrics.lab.alerts(self.frontier.now())
+            {
                 let text = if name.is_empty() { text } else { alloc::format!("{name}: {text}") };
-                let place = notes.partition_point(|mark| mark.at <= at);
-                notes.insert(place, MarkFact { at, seq: None, text, mends: is_over });
+                let index = notes.partition_point(|marker| marker.at <= at);
+                notes.insert(index, MarkerView { at, seq: None, text, is_recovery: is_over });
             }
-            stretch = measures.common.series.stretch();
-            for (bar, stretch) in operations.iter_mut().zip(measures.common.series.stretches()) {
-                bar.good += stretch.good;
-                bar.bad += stretch.bad;
+            stretch = metrics.common.series.bucket_width();
+            for (bar, stretch) in operations.iter_mut().zip(metrics.common.series.buckets()) {
+                bar.succeeded += stretch.succeeded;
+                bar.failed += stretch.failed;
             }
         }
-        Lanes {
-            faults: self.marks.faults.clone(),
+        TimelineLanes {
+            faults: self.markers.faults.clone(),
             notes,
-            captions: self.marks.captions.clone(),
-            terms: self.marks.terms.facts(&self.front.nodes),
+            captions: self.markers.captions.clone(),
+            terms: self.markers.terms.to_views(&self.frontier.nodes),
             operations,
-            stretch,
+            bucket_width: stretch,
             verdicts: Vec::new(),
         }
     }
 
     /// Rejected administrative commands, with reasons.
     #[must_use]
-    pub fn refusals(&self) -> &[MarkFact] {
-        &self.marks.refusals
+    pub fn rejections(&self) -> &[MarkerView] {
+        &self.markers.rejections
     }
 
     /// The latest fault, trace event or caption marker at or before `time`.
     #[must_use]
-    pub fn last_mark(&self, moment: Time) -> Option<&MarkFact> {
-        let lanes = [&self.marks.faults, &self.marks.notes, &self.marks.captions];
+    pub fn last_marker(&self, time: Time) -> Option<&MarkerView> {
+        let lanes = [&self.markers.faults, &self.markers.notes, &self.markers.captions];
         let last = lanes.into_iter().filter_map(|lane| {
-            let behind = lane.partition_point(|mark| mark.at <= moment);
-            behind.checked_sub(1).map(|at| &lane[at])
+            let end = lane.partition_point(|marker| marker.at <= time);
+            end.checked_sub(1).map(|at| &lane[at])
         });
-        last.max_by_key(|mark| mark.seq)
+        last.max_by_key(|marker| marker.seq)
     }
 }
 
-impl Marks {
+impl Markers {
     #[inline(never)]
-    fn read(&mut self, event: &Event<Process>, run: &Run) {
-        let fell = self.terms.read(event, &run.nodes);
+    fn record_event(&mut self, event: &Event<Process>, run: &Run) {
+        let lost_leadership = self.terms.record_event(event, &run.nodes);
         let network = run.world.network();
         let links = match &event.kind {
-            Kind::Fault(Fault::Cut { number }) => {
-                network.cut(*number).map(|cut| cut_text(cut, &run.nodes))
+            SimEventKind::Fault(Fault::Partitioned { number }) => {
+                network.partition(*number).map(|cut| format_partition(cut, &run.nodes))
             }
-            Kind::Fault(Fault::Network { rule }) => {
-                network.rule(rule.0).map(|rule| rule_text(rule, &run.nodes))
+            SimEventKind::Fault(Fault::Network { rule }) => {
+                network.rule(rule.0).map(|rule| format_link_rule(rule, &run.nodes))
             }
             _ => None,
         };
-        if let Some(text) = links.filter(|_| self.links.len() < MARKS_MAX) {
+        if let Some(text) = links.filter(|_| self.links.len() < MAX_MARKERS) {
             self.links.push((event.seq, text));
         }
-        let quiet = match &event.kind {
+        let hidden = match &event.kind {
             // Initial settings are not faults.
-            Kind::Fault(Fault::Network { .. } | Fault::Disk { .. } | Fault::Work { .. }) => {
-                event.at == Time::ZERO
-            }
+            SimEventKind::Fault(
+                Fault::Network { .. } | Fault::Disk { .. } | Fault::NodeCost { .. },
+            ) => event.at == Time::ZERO,
             // A first start is a join, which has its own trace event.
-            Kind::Fault(Fault::Started) => self.is_first(event.node, event.seq),
-            Kind::Fault(_) => false,
-            Kind::Noted(note) => match note.mark() {
-                Mark::Quiet => true,
-                Mark::Plain | Mark::Placed | Mark::Refused | Mark::Head => false,
-                Mark::IfLed => !fell,
+            SimEventKind::Fault(Fault::Started) => self.record_first_start(event.node, event.seq),
+            SimEventKind::Fault(_) => false,
+            SimEventKind::Traced(note) => match note.mark() {
+                TimelineMarker::Hidden => true,
+                TimelineMarker::Plain
+                | TimelineMarker::WithNode
+                | TimelineMarker::Rejected
+                | TimelineMarker::PrefixOnly => false,
+                TimelineMarker::IfWasLeader => !lost_leadership,
             },
-            Kind::Sent { .. }
-            | Kind::Delivered { .. }
-            | Kind::Lost { .. }
-            | Kind::Rang(_)
-            | Kind::Landed { .. }
-            | Kind::Requested { .. }
-            | Kind::Replied { .. } => true,
+            SimEventKind::Sent { .. }
+            | SimEventKind::Delivered { .. }
+            | SimEventKind::Lost { .. }
+            | SimEventKind::TimerFired(_)
+            | SimEventKind::WriteCompleted { .. }
+            | SimEventKind::Requested { .. }
+            | SimEventKind::Replied { .. } => true,
         };
-        if quiet {
+        if hidden {
             return;
         }
-        let fact = fact(event, &run.nodes);
-        let text = match fact.lane {
-            Lane::Fault if event.node != NodeId::WORLD => match fact.text.strip_prefix("its ") {
-                Some(rest) => alloc::format!("{}'s {rest}", fact.place),
-                None => alloc::format!("{} {}", fact.place, fact.text),
-            },
-            Lane::Fault => self.links_at(event.seq).map_or(fact.text, String::from),
-            Lane::Note | Lane::Operation | Lane::Wire => match &event.kind {
-                Kind::Noted(note) => match note.mark() {
-                    Mark::Head => {
-                        let head = fact.text.split(':').next();
-                        head.map(String::from).unwrap_or_default()
-                    }
-                    Mark::Placed | Mark::Refused | Mark::IfLed => {
-                        let no_more = if fell { "leads no more: " } else { "" };
-                        alloc::format!("{} {no_more}{}", fact.place, fact.text)
-                    }
-                    Mark::Quiet | Mark::Plain => fact.text,
-                },
-                _ => fact.text,
-            },
+        let view = event_view(event, &run.nodes);
+        let text = match view.lane {
+            TimelineLane::Fault if event.node != NodeId::WORLD => {
+                match view.text.strip_prefix("its ") {
+                    Some(rest) => alloc::format!("{}'s {rest}", view.node_name),
+                    None => alloc::format!("{} {}", view.node_name, view.text),
+                }
+            }
+            TimelineLane::Fault => self.links_at(event.seq).map_or(view.text, String::from),
+            TimelineLane::Protocol | TimelineLane::Operation | TimelineLane::Network => {
+                match &event.kind {
+                    SimEventKind::Traced(note) => match note.mark() {
+                        TimelineMarker::PrefixOnly => {
+                            let head = view.text.split(':').next();
+                            head.map(String::from).unwrap_or_default()
+                        }
+                        TimelineMarker::WithNode
+                        | TimelineMarker::Rejected
+                        | TimelineMarker::IfWasLeader => {
+                            let no_more = if lost_leadership { "leads no more: " } else { "" };
+                            alloc::format!("{} {no_more}{}", view.node_name, view.text)
+                        }
+                        TimelineMarker::Hidden | TimelineMarker::Plain => view.text,
+                    },
+                    _ => view.text,
+                }
+            }
         };
         let mends = match event.kind {
-            Kind::Fault(Fault::Started | Fault::Resumed | Fault::Healed) => true,
-            Kind::Fault(Fault::Work { was, is } | Fault::Disk { was, is }) => is.0 < was.0,
-            Kind::Fault(Fault::Network { rule }) => {
-                let as_before = shardlab_sim::Change { slow: Some(100), ..Default::default() };
+            SimEventKind::Fault(Fault::Started | Fault::Resumed | Fault::Healed) => true,
+            SimEventKind::Fault(
+                Fault::NodeCost { before: was, after: is } | Fault::Disk { before: was, after: is },
+            ) => is.0 < was.0,
+            SimEventKind::Fault(Fault::Network { rule }) => {
+                let as_before =
+                    shardlab_sim::LinkChange { slowdown: Some(100), ..Default::default() };
                 network.rule(rule.0).is_some_and(|(rule, _)| rule.change == as_before)
             }
             _ => false,
         };
-        let mark = MarkFact { at: fact.at, seq: Some(fact.seq), text, mends };
-        let refused = matches!(&event.kind, Kind::Noted(note) if note.mark() == Mark::Refused);
-        if refused && self.refusals.len() < MARKS_MAX {
-            self.refusals.push(mark.clone());
+        let marker = MarkerView { at: view.at, seq: Some(view.seq), text, is_recovery: mends };
+        let rejected = matches!(&event.kind, SimEventKind::Traced(note) if note.mark() == TimelineMarker::Rejected);
+        if rejected && self.rejections.len() < MAX_MARKERS {
+            self.rejections.push(marker.clone());
         }
-        let lane = match (&event.kind, fact.lane) {
-            (Kind::Noted(Note::Script(ScriptNote::Said(_))), _) => &mut self.captions,
-            (_, Lane::Fault) => &mut self.faults,
+        let lane = match (&event.kind, view.lane) {
+            (SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Caption(_))), _) => {
+                &mut self.captions
+            }
+            (_, TimelineLane::Fault) => &mut self.faults,
             _ => &mut self.notes,
         };
-        if lane.len() < MARKS_MAX {
-            lane.push(mark);
+        if lane.len() < MAX_MARKERS {
+            lane.push(marker);
         }
     }
 
     /// The saved description of network event `seq`.
     fn links_at(&self, seq: u32) -> Option<&str> {
-        let place = self.links.binary_search_by_key(&seq, |(seq, _)| *seq).ok()?;
-        Some(&self.links[place].1)
+        let index = self.links.binary_search_by_key(&seq, |(seq, _)| *seq).ok()?;
+        Some(&self.links[index].1)
     }
 
     /// Returns true if the node has not started before.
-    fn is_first(&mut self, node: NodeId, seq: u32) -> bool {
+    fn record_first_start(&mut self, node: NodeId, seq: u32) -> bool {
         let first = !self.started.iter().any(|(other, _)| *other == node);
         if first {
             self.started.push((node, seq));
@@ -501,13 +525,13 @@ impl Marks {
         first
     }
 
-    fn forget(&mut self, len: u32) {
+    fn truncate(&mut self, len: u32) {
         self.started.retain(|(_, seq)| *seq < len);
         self.links.retain(|(seq, _)| *seq < len);
-        let Self { faults, notes, captions, refusals, .. } = self;
-        for lane in [faults, notes, captions, refusals] {
-            lane.retain(|mark| mark.seq.is_some_and(|seq| seq < len));
+        let Self { faults, notes, captions, rejections, .. } = self;
+        for lane in [faults, notes, captions, rejections] {
+            lane.retain(|marker| marker.seq.is_some_and(|seq| seq < len));
         }
-        self.terms.forget(len);
+        self.terms.truncate(len);
     }
 }

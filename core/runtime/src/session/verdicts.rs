@@ -1,15 +1,15 @@
 //! A session's verdicts and checked client histories.
 
-use super::fact::{Ground, Outcome};
-use super::history::{Judged, Judging};
-use super::number::Source;
+use super::fact::{Outcome, VerdictBasis};
+use super::history::{CheckedHistory, HistoryChecker};
+use super::metric_source::MetricSource;
 use super::run::Run;
-use super::{HistoryFact, Session, Verdict, history};
+use super::{OperationHistoryView, Session, Verdict, history};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Checker work per call in incremental mode, chosen to take less than a frame.
-const LOOKS_AT_ONCE: u64 = 200_000;
+const CHECK_WORK_PER_STEP: u64 = 200_000;
 
 impl Verdict {
     #[must_use]
@@ -26,25 +26,25 @@ impl Verdict {
     /// Whether the run never exercised the expectation. This does not count as a pass.
     #[must_use]
     pub fn is_untested(&self) -> bool {
-        self.ground == Ground::Nothing && self.holds != Some(true)
+        self.basis == VerdictBasis::Vacuous && self.holds != Some(true)
     }
 
     /// Whether the run is unfinished or truncated, or the checker exhausted its budget. Neither a
     /// pass nor a failure.
     #[must_use]
     pub fn is_undecided(&self) -> bool {
-        self.holds.is_none() || self.ground == Ground::Budget
+        self.holds.is_none() || self.basis == VerdictBasis::Budget
     }
 }
 
 impl Session {
     /// The state of `run` that metrics and invariants are evaluated on.
-    pub fn source<'r>(&'r self, run: &'r Run) -> Source<'r> {
+    pub fn metric_source<'r>(&'r self, run: &'r Run) -> MetricSource<'r> {
         let now = run.ended.unwrap_or_else(|| run.now());
         let scenario = &self.script.scenario;
-        Source {
-            measures: &run.measures,
-            laws: &run.laws,
+        MetricSource {
+            metrics: &run.metrics,
+            monitors: &run.monitors,
             nodes: &run.nodes,
             world: &run.world,
             scenario,
@@ -55,14 +55,17 @@ impl Session {
     /// One verdict per expectation, as of the frontier.
     #[must_use]
     pub fn verdicts(&self) -> Vec<Verdict> {
-        let front = self.timeline.front();
-        let mut verdicts =
-            front.judge.verdicts(&self.source(front), front.ended.is_some(), front.truncated);
+        let frontier = self.timeline.frontier();
+        let mut verdicts = frontier.checker.verdicts(
+            &self.metric_source(frontier),
+            frontier.ended.is_some(),
+            frontier.truncated,
+        );
         let scenario = &self.script.scenario;
         for (verdict, expectation) in verdicts.iter_mut().zip(&scenario.expectations) {
-            if history::is_asked(expectation) {
-                let (judged, trace) = (self.judged(), self.timeline.trace());
-                *verdict = history::verdict(expectation, scenario, judged, trace, front);
+            if history::expects_linearizability(expectation) {
+                let (checked, trace) = (self.checked_histories(), self.timeline.trace());
+                *verdict = history::verdict(expectation, scenario, checked, trace, frontier);
             }
         }
         verdicts
@@ -71,10 +74,10 @@ impl Session {
     /// The conjuncts of expectation `number` that hold only vacuously, with reasons. Empty until
     /// the run ends.
     #[must_use]
-    pub fn untried(&self, number: usize) -> Vec<(&'static str, &'static str)> {
-        let front = self.timeline.front();
-        match front.ended {
-            Some(_) => front.judge.untried(&self.source(front), number),
+    pub fn untested_conjuncts(&self, number: usize) -> Vec<(&'static str, &'static str)> {
+        let frontier = self.timeline.frontier();
+        match frontier.ended {
+            Some(_) => frontier.checker.untested_conjuncts(&self.metric_source(frontier), number),
             None => Vec::new(),
         }
     }
@@ -86,13 +89,13 @@ impl Session {
         let verdicts = self.verdicts();
         let decided = self.is_complete() && (self.truncated().is_none() || !verdicts.is_empty());
         decided
-            && self.problems.iter().all(|problem| problem.mild)
+            && self.diagnostics.iter().all(|diagnostic| diagnostic.is_warning)
             && verdicts.iter().all(|verdict| verdict.holds == Some(true))
     }
 
     /// Returns `None` until the history check completes.
-    pub fn judged(&self) -> Option<&[Judged]> {
-        self.judged.as_deref().map(Vec::as_slice)
+    pub fn checked_histories(&self) -> Option<&[CheckedHistory]> {
+        self.checked_histories.as_deref().map(Vec::as_slice)
     }
 
     /// A cluster's checked history for one key. `None` until the check completes, or if the history
@@ -102,49 +105,53 @@ impl Session {
         &self,
         cluster: usize,
         key: Option<&str>,
-        smallest: bool,
-    ) -> Option<HistoryFact> {
-        let judged = self.judged()?.iter().find(|judged| judged.cluster == cluster)?;
-        let asked = !judged.history().operations.is_empty();
-        asked.then(|| judged.fact(key, smallest, self.timeline.trace()))
+        counterexample_only: bool,
+    ) -> Option<OperationHistoryView> {
+        let checked =
+            self.checked_histories()?.iter().find(|checked| checked.cluster == cluster)?;
+        let non_empty = !checked.history().operations.is_empty();
+        non_empty.then(|| checked.to_view(key, counterexample_only, self.timeline.trace()))
     }
 
     /// Indexes of the clusters with a non-empty checked history.
     #[must_use]
-    pub fn histories(&self) -> Vec<usize> {
-        let judged = self.judged().unwrap_or_default().iter();
-        let asked = judged.filter(|judged| !judged.history().operations.is_empty());
-        asked.map(|judged| judged.cluster).collect()
+    pub fn clusters_with_history(&self) -> Vec<usize> {
+        let checked = self.checked_histories().unwrap_or_default().iter();
+        let non_empty = checked.filter(|checked| !checked.history().operations.is_empty());
+        non_empty.map(|checked| checked.cluster).collect()
     }
 
     /// Requests a linearizability check at the end of the run, even if no expectation needs one.
-    pub fn want_history(&mut self) {
-        if !self.judges {
-            self.judges = true;
-            self.judge_at_end();
+    pub fn request_history_check(&mut self) {
+        if !self.history_requested {
+            self.history_requested = true;
+            self.advance_history_check();
             self.revision += 1;
         }
     }
 
     /// Whether the run has ended and no history check is in progress.
     #[must_use]
-    pub fn is_judged(&self) -> bool {
-        self.is_complete() && self.judging.is_none()
+    pub fn is_check_complete(&self) -> bool {
+        self.is_complete() && self.history_checker.is_none()
     }
 
     /// Checks the histories of a finished run, if requested. In incremental mode, does one step and
     /// leaves the rest to `compute`.
-    pub(super) fn judge_at_end(&mut self) {
-        let run = self.timeline.front();
-        let wanted =
-            || self.judges || self.script.scenario.expectations.iter().any(history::is_asked);
-        if run.ended.is_some() && self.judged.is_none() && wanted() {
+    pub(super) fn advance_history_check(&mut self) {
+        let run = self.timeline.frontier();
+        let is_requested = || {
+            self.history_requested
+                || self.script.scenario.expectations.iter().any(history::expects_linearizability)
+        };
+        if run.ended.is_some() && self.checked_histories.is_none() && is_requested() {
             let scenario = &self.script.scenario;
-            let mut judging = self.judging.take().unwrap_or_else(|| Judging::new(scenario));
-            let most = if self.stepwise { LOOKS_AT_ONCE } else { u64::MAX };
-            match judging.advance(self.timeline.trace(), run, scenario, most) {
-                Some(judged) => self.judged = Some(Rc::new(judged)),
-                None => self.judging = Some(judging),
+            let mut checker =
+                self.history_checker.take().unwrap_or_else(|| HistoryChecker::new(scenario));
+            let budget = if self.incremental { CHECK_WORK_PER_STEP } else { u64::MAX };
+            match checker.advance(self.timeline.trace(), run, scenario, budget) {
+                Some(checked) => self.checked_histories = Some(Rc::new(checked)),
+                None => self.history_checker = Some(checker),
             }
         }
     }

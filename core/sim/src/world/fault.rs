@@ -1,10 +1,10 @@
 //! Fault injection for nodes, disks, clocks and links.
 
 use super::slot::Pending;
-use super::{Power, World};
+use super::{PowerState, World};
 use crate::disk::DiskProfile;
-use crate::network::{Cut, Rule};
-use crate::trace::{Aside, Event, Fault, Kind, Loss, NO_CAUSE};
+use crate::network::{LinkRule, NetworkPartition};
+use crate::trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind, Unhashed};
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -13,54 +13,67 @@ use shardlab_base::machine::Machine;
 impl<M: Machine> World<M> {
     /// Crashes a node, losing writes that are not durable.
     pub fn crash(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
-        if self.power(node) == Power::Down {
+        if self.power(node) == PowerState::Down {
             return;
         }
-        let cause = self.fault(node, Fault::Crashed, out);
+        let cause = self.record_fault(node, Fault::Crashed, out);
         self.power_off(node, cause, out);
     }
 
     /// Turns a node off because its own process stops.
     #[cold]
     pub(super) fn halt(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
-        let cause = self.trace.write(out, self.now, node, cause, Kind::Fault(Fault::Halted));
+        let cause =
+            self.trace.write(out, self.now, node, cause, SimEventKind::Fault(Fault::Halted));
         self.power_off(node, cause, out);
     }
 
     fn power_off(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         let now = self.now;
         let slot = &mut self.nodes[node.index()];
-        slot.power = Power::Down;
+        slot.power = PowerState::Down;
         slot.machine = None;
-        slot.life += 1;
-        slot.alarms.clear();
+        slot.incarnation += 1;
+        slot.timers.clear();
         slot.disk.stop(now);
         // A paused node's backlog is dropped; only its messages are traced as lost.
-        let waiting = core::mem::take(&mut slot.waiting);
+        let waiting = core::mem::take(&mut slot.backlog);
         let unsynced = core::mem::take(&mut slot.unsynced);
-        let held = core::mem::take(&mut slot.held);
-        let loose = core::mem::take(&mut slot.loose);
+        let pending_io = core::mem::take(&mut slot.pending_writes);
+        let tear_on_crash = core::mem::take(&mut slot.tear_on_crash);
         if !unsynced.is_empty() {
             let writes = unsynced.len() as u32;
-            self.trace.write(out, now, node, cause, Kind::Fault(Fault::Unsynced { writes }));
+            self.trace.write(
+                out,
+                now,
+                node,
+                cause,
+                SimEventKind::Fault(Fault::Unsynced { writes }),
+            );
         }
-        if loose {
-            let called_safe = unsynced.into_iter().map(|(_, write)| write);
-            let under_way = held.into_iter().filter(|held| held.fails.is_none());
-            let writes = called_safe.chain(under_way.filter_map(|held| held.write));
-            self.scatter(node, cause, writes, out);
+        if tear_on_crash {
+            let acknowledged = unsynced.into_iter().map(|(_, write)| write);
+            let in_flight = pending_io.into_iter().filter(|pending_io| pending_io.error.is_none());
+            let writes = acknowledged.chain(in_flight.filter_map(|pending_io| pending_io.write));
+            self.tear_writes(node, cause, writes, out);
         }
-        self.clear_desk(node, out);
+        self.clear_cpu_queue(node, out);
         for pending in waiting {
             if let Pending::Arrival { sent, .. } = pending {
-                self.trace.write(out, now, node, sent, Kind::Lost { why: Loss::Down });
+                self.trace.write(
+                    out,
+                    now,
+                    node,
+                    sent,
+                    SimEventKind::Lost { reason: LossReason::Down },
+                );
             }
         }
     }
 
     /// Loses, applies or tears each write independently at random.
     #[cold]
-    pub(super) fn scatter(
+    pub(super) fn tear_writes(
         &mut self,
         node: NodeId,
         cause: u32,
@@ -70,47 +83,47 @@ impl<M: Machine> World<M> {
         let slot = &mut self.nodes[node.index()];
         let (mut lost, mut kept, mut torn) = (0, 0, 0);
         for write in writes {
-            let left = match slot.rng.below(3) {
+            let remnant = match slot.rng.below(3) {
                 0 => None,
                 1 => {
                     kept += 1;
-                    M::settle(&mut slot.durable, write);
+                    M::apply_write(&mut slot.durable, write);
                     continue;
                 }
-                _ => M::tear(write, &mut slot.rng),
+                _ => M::tear_write(write, &mut slot.rng),
             };
-            match left {
+            match remnant {
                 None => lost += 1,
-                Some(left) => {
+                Some(remnant) => {
                     torn += 1;
-                    M::settle(&mut slot.durable, left);
+                    M::apply_write(&mut slot.durable, remnant);
                 }
             }
         }
         if lost + kept + torn > 0 {
             let fault = Fault::Torn { lost, kept, torn };
-            self.trace.write(out, self.now, node, cause, Kind::Fault(fault));
+            self.trace.write(out, self.now, node, cause, SimEventKind::Fault(fault));
         }
     }
 
     pub fn pause(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
-        if self.power(node) == Power::Up {
-            self.fault(node, Fault::Paused, out);
-            self.nodes[node.index()].power = Power::Paused;
-            self.lay_down(node);
+        if self.power(node) == PowerState::Up {
+            self.record_fault(node, Fault::Paused, out);
+            self.nodes[node.index()].power = PowerState::Paused;
+            self.suspend_cpu(node);
         }
     }
 
     /// Resumes a paused node and schedules its backlog.
     pub fn resume(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
-        if self.power(node) == Power::Paused {
-            self.fault(node, Fault::Resumed, out);
+        if self.power(node) == PowerState::Paused {
+            self.record_fault(node, Fault::Resumed, out);
             let slot = &mut self.nodes[node.index()];
-            slot.power = Power::Up;
-            for pending in slot.waiting.drain(..) {
-                self.queue.put(self.now, pending);
+            slot.power = PowerState::Up;
+            for pending in slot.backlog.drain(..) {
+                self.queue.push(self.now, pending);
             }
-            self.go_on(node);
+            self.resume_cpu(node);
         }
     }
 
@@ -118,7 +131,7 @@ impl<M: Machine> World<M> {
     pub fn wipe(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         if node.index() < self.nodes.len() {
             self.crash(node, out);
-            self.fault(node, Fault::Wiped, out);
+            self.record_fault(node, Fault::Wiped, out);
             let slot = &mut self.nodes[node.index()];
             slot.durable = M::wiped_disk(&slot.config);
         }
@@ -127,22 +140,22 @@ impl<M: Machine> World<M> {
     pub fn corrupt(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         if M::corrupt(&mut slot.durable, &mut slot.rng) {
-            self.fault(node, Fault::Corrupted, out);
+            self.record_fault(node, Fault::Corrupted, out);
         }
     }
 
     /// At the node's next crash, each in-flight write may be lost, applied or torn.
-    pub fn loosen(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
+    pub fn enable_torn_writes(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
-        slot.loose = true;
-        self.fault(node, Fault::Loosened, out);
+        slot.tear_on_crash = true;
+        self.record_fault(node, Fault::TearArmed, out);
     }
 
     /// Steps the wall clock, in microseconds.
     pub fn skew(&mut self, node: NodeId, by: i64, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         slot.clock.jump(by);
-        self.fault(node, Fault::ClockMoved { by }, out);
+        self.record_fault(node, Fault::ClockSkewed { by }, out);
     }
 
     /// Initializes a new node's clock without recording an event.
@@ -150,7 +163,7 @@ impl<M: Machine> World<M> {
         if let Some(slot) = self.nodes.get_mut(node.index()) {
             slot.clock.jump(skew);
             if let Some(drift) = drift {
-                slot.clock.run_at(drift, self.now);
+                slot.clock.set_drift(drift, self.now);
             }
         }
     }
@@ -158,28 +171,28 @@ impl<M: Machine> World<M> {
     /// Sets the clock drift in ppm.
     pub fn drift(&mut self, node: NodeId, drift: i32, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
-        slot.clock.run_at(drift, self.now);
-        self.fault(node, Fault::ClockRate { drift }, out);
+        slot.clock.set_drift(drift, self.now);
+        self.record_fault(node, Fault::ClockRate { drift }, out);
     }
 
     pub fn set_disk(&mut self, node: NodeId, profile: DiskProfile, out: &mut Vec<Event<M>>) {
         let Some(slot) = self.nodes.get_mut(node.index()) else { return };
         let [was, is] = [slot.disk.profile, profile].map(|it| {
-            let delay = it.write.middle().0.saturating_add(it.sync.middle().0);
-            Aside::burden(delay, it.bandwidth, it.fails)
+            let delay = it.write.median().0.saturating_add(it.sync.median().0);
+            Unhashed::severity(delay, it.bandwidth, it.failure_ppm)
         });
         slot.disk.profile = profile;
-        self.fault(node, Fault::Disk { was, is }, out);
+        self.record_fault(node, Fault::Disk { before: was, after: is }, out);
     }
 
-    pub fn cut(&mut self, cut: Cut, out: &mut Vec<Event<M>>) {
-        let number = self.network.add_cut(cut);
-        self.fault(NodeId::WORLD, Fault::Cut { number }, out);
+    pub fn partition(&mut self, partition: NetworkPartition, out: &mut Vec<Event<M>>) {
+        let number = self.network.add_partition(partition);
+        self.record_fault(NodeId::WORLD, Fault::Partitioned { number }, out);
     }
 
     /// Records the side names of the latest partition, for nodes added later.
-    pub fn name_cut(&mut self, left: &[String], right: &[String]) {
-        self.network.name_cut(left, right);
+    pub fn name_partition(&mut self, remnant: &[String], right: &[String]) {
+        self.network.name_partition(remnant, right);
     }
 
     /// Records the side names of the latest rule.
@@ -188,22 +201,27 @@ impl<M: Machine> World<M> {
     }
 
     /// Adds a new node to the partitions and rules that name it.
-    pub fn admit(&mut self, node: NodeId, is_called: impl Fn(&str) -> bool) {
-        self.network.admit(node, is_called);
+    pub fn admit(&mut self, node: NodeId, has_name: impl Fn(&str) -> bool) {
+        self.network.admit(node, has_name);
     }
 
     /// Removes all partitions.
     pub fn heal(&mut self, out: &mut Vec<Event<M>>) {
         self.network.heal();
-        self.fault(NodeId::WORLD, Fault::Healed, out);
+        self.record_fault(NodeId::WORLD, Fault::Healed, out);
     }
 
-    pub fn rule(&mut self, rule: Rule, out: &mut Vec<Event<M>>) {
-        let rule = Aside(self.network.add_rule(rule));
-        self.fault(NodeId::WORLD, Fault::Network { rule }, out);
+    pub fn add_rule(&mut self, add_rule: LinkRule, out: &mut Vec<Event<M>>) {
+        let add_rule = Unhashed(self.network.add_rule(add_rule));
+        self.record_fault(NodeId::WORLD, Fault::Network { rule: add_rule }, out);
     }
 
-    pub(super) fn fault(&mut self, node: NodeId, fault: Fault, out: &mut Vec<Event<M>>) -> u32 {
-        self.trace.write(out, self.now, node, NO_CAUSE, Kind::Fault(fault))
+    pub(super) fn record_fault(
+        &mut self,
+        node: NodeId,
+        record_fault: Fault,
+        out: &mut Vec<Event<M>>,
+    ) -> u32 {
+        self.trace.write(out, self.now, node, NO_CAUSE, SimEventKind::Fault(record_fault))
     }
 }

@@ -1,10 +1,10 @@
 //! Per-node simulator state and scheduled events.
 
-use super::Power;
-use super::work::Desk;
+use super::PowerState;
+use super::cpu::CpuQueue;
 use crate::clock::Clock;
 use crate::disk::{Disk, DiskProfile};
-use crate::trace::{Event, Kind, digest, head, sent_digest};
+use crate::trace::{Event, SimEventKind, digest, hash_header, sent_digest};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -15,81 +15,83 @@ use shardlab_base::{NodeId, Rng, Time};
 #[derive(Clone, Debug)]
 #[repr(u32)]
 pub(super) enum Pending<M: Machine> {
-    Arrival { to: NodeId, from: NodeId, sent: u32, left: Time, bytes: u32, message: M::Message },
-    Alarm { node: NodeId, life: u32, number: u32, armed: u32, timer: M::Timer },
-    Landing { node: NodeId, life: u32 },
-    Synced { node: NodeId, life: u32, number: u32 },
-    Worked { node: NodeId, number: u32 },
-    Order { node: NodeId, id: RequestId, request: Box<M::Request>, cause: u32 },
+    Arrival { to: NodeId, from: NodeId, sent: u32, sent_at: Time, bytes: u32, message: M::Message },
+    Timer { node: NodeId, incarnation: u32, number: u32, armed: u32, timer: M::Timer },
+    WriteDone { node: NodeId, incarnation: u32 },
+    Synced { node: NodeId, incarnation: u32, number: u32 },
+    CpuDone { node: NodeId, number: u32 },
+    Request { node: NodeId, id: RequestId, request: Box<M::Request>, cause: u32 },
 }
 
 impl<M: Machine> Pending<M> {
     pub(super) fn node(&self) -> NodeId {
         match self {
             Self::Arrival { to, .. } => *to,
-            Self::Alarm { node, .. }
-            | Self::Landing { node, .. }
+            Self::Timer { node, .. }
+            | Self::WriteDone { node, .. }
             | Self::Synced { node, .. }
-            | Self::Worked { node, .. }
-            | Self::Order { node, .. } => *node,
+            | Self::CpuDone { node, .. }
+            | Self::Request { node, .. } => *node,
         }
     }
 }
 
 /// An in-flight write, or a fence if `write` is `None`.
 #[derive(Clone, Debug)]
-pub(super) struct Held<M: Machine> {
+pub(super) struct PendingWrite<M: Machine> {
     pub(super) write: Option<M::Write>,
     /// Effects waiting for completion, in reverse order.
-    pub(super) rest: Vec<Effect<M>>,
+    pub(super) deferred: Vec<Effect<M>>,
     pub(super) cause: u32,
     pub(super) bytes: u32,
-    pub(super) lie: Option<(u32, Time)>,
+    pub(super) delayed_sync: Option<(u32, Time)>,
     /// Decided at submission and reported at completion.
-    pub(super) fails: Option<WriteError>,
+    pub(super) error: Option<WriteError>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Slot<M: Machine> {
+pub(super) struct NodeSlot<M: Machine> {
     pub(super) config: M::Config,
     pub(super) machine: Option<M>,
     pub(super) durable: M::Durable,
-    pub(super) power: Power,
+    pub(super) power: PowerState,
     /// Incremented on each crash to invalidate scheduled events.
-    pub(super) life: u32,
+    pub(super) incarnation: u32,
     pub(super) rng: Rng,
     pub(super) clock: Clock,
     pub(super) disk: Disk,
-    pub(super) held: VecDeque<Held<M>>,
+    pub(super) pending_writes: VecDeque<PendingWrite<M>>,
     pub(super) unsynced: VecDeque<(u32, M::Write)>,
     pub(super) writes: u32,
     /// Since the last boot.
-    pub(super) landed: u32,
-    pub(super) loose: bool,
-    pub(super) alarms: Vec<(M::Timer, u32)>,
-    pub(super) alarm_count: u32,
-    pub(super) waiting: Vec<Pending<M>>,
+    pub(super) completed_writes: u32,
+    pub(super) tear_on_crash: bool,
+    pub(super) timers: Vec<(M::Timer, u32)>,
+    pub(super) timer_seq: u32,
+    pub(super) backlog: Vec<Pending<M>>,
     /// Present only if the node has a CPU cost.
-    pub(super) desk: Option<Box<Desk<M>>>,
+    pub(super) cpu: Option<Box<CpuQueue<M>>>,
     /// CPU and disk time multiplier in percent.
-    pub(super) slow: u32,
-    pub(super) refused: Option<WriteError>,
+    pub(super) slowdown: u32,
+    pub(super) last_write_error: Option<WriteError>,
 }
 
-impl<M: Machine> Slot<M> {
+impl<M: Machine> NodeSlot<M> {
     /// Decides whether a new write fails. In-flight writes count against the capacity.
-    pub(super) fn fails(&mut self, bytes: u64) -> Option<WriteError> {
-        let DiskProfile { size, fails, .. } = self.disk.profile;
+    pub(super) fn check_write(&mut self, bytes: u64) -> Option<WriteError> {
+        let DiskProfile { capacity: size, failure_ppm, .. } = self.disk.profile;
         if let Some(size) = size {
-            let held: u64 = self.held.iter().map(|held| u64::from(held.bytes)).sum();
-            let late: u64 = self.unsynced.iter().map(|(_, write)| M::write_bytes(write)).sum();
-            let used = M::disk_bytes(&self.durable).saturating_add(held).saturating_add(late);
+            let pending: u64 =
+                self.pending_writes.iter().map(|pending| u64::from(pending.bytes)).sum();
+            let unsynced: u64 = self.unsynced.iter().map(|(_, write)| M::write_bytes(write)).sum();
+            let used =
+                M::disk_bytes(&self.durable).saturating_add(pending).saturating_add(unsynced);
             // Empty writes succeed even on a full disk.
             if bytes > 0 && used.saturating_add(bytes) > size {
                 return Some(WriteError::Full);
             }
         }
-        (fails > 0 && self.rng.chance(fails)).then_some(WriteError::Failed)
+        (failure_ppm > 0 && self.rng.bernoulli(failure_ppm)).then_some(WriteError::Failed)
     }
 }
 
@@ -108,10 +110,10 @@ impl TraceWriter {
         at: Time,
         node: NodeId,
         cause: u32,
-        kind: Kind<M>,
+        kind: SimEventKind<M>,
     ) -> u32 {
         let digest = digest(at, node, cause, &kind);
-        let seq = self.count(digest);
+        let seq = self.advance(digest);
         out.push(Event { seq, cause, at, node, kind });
         seq
     }
@@ -124,17 +126,17 @@ impl TraceWriter {
         (at, node, cause): (Time, NodeId, u32),
         (to, bytes, message): (NodeId, u32, &M::Message),
     ) -> u32 {
-        let digest = sent_digest(head(at, node, cause), to, bytes, message);
-        let seq = self.count(digest);
+        let digest = sent_digest(hash_header(at, node, cause), to, bytes, message);
+        let seq = self.advance(digest);
         let message = M::abridged(message, digest).unwrap_or_else(|| message.clone());
-        let kind = Kind::Sent { to, bytes, message };
+        let kind = SimEventKind::Sent { to, bytes, message };
         out.push(Event { seq, cause, at, node, kind });
         seq
     }
 
     /// Folds in an event's digest and returns its sequence number.
     #[inline(always)]
-    fn count(&mut self, digest: u64) -> u32 {
+    fn advance(&mut self, digest: u64) -> u32 {
         self.hash = (self.hash.rotate_left(29) ^ digest).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         self.seq += 1;
         self.seq - 1

@@ -1,77 +1,78 @@
 //! Binds GROUP BY and validates references to ungrouped columns.
 
 use super::Binder;
+use crate::error::{Span, SqlError, SqlResult};
 use crate::plan::{
-    Aggregate, AggregateCall, ColumnId, Expr, Group, Ids, Operation, Plan, PlanExpr, Turn,
+    Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp,
+    LogicalPlan, PlanExpr,
 };
-use crate::problem::{Outcome, Problem, Span};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 
 /// Replaces each grouping expression with its output column.
-struct Keyed<'k>(&'k [(PlanExpr, ColumnId)]);
+struct GroupKeyRewriter<'k>(&'k [(PlanExpr, ColumnId)]);
 
-impl Turn<ColumnId, Box<Plan>, ColumnId, Box<Plan>> for Keyed<'_> {
-    fn column(&mut self, column: &ColumnId) -> Outcome<PlanExpr> {
+impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for GroupKeyRewriter<'_> {
+    fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
         Ok(Expr::Column(*column))
     }
 
-    fn query(&mut self, query: &Box<Plan>) -> Outcome<Box<Plan>> {
+    fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<Box<LogicalPlan>> {
         Ok(query.clone())
     }
 
-    fn whole(&mut self, part: &PlanExpr) -> Option<PlanExpr> {
-        let key = self.0.iter().find(|(key, _)| key == part)?;
+    fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
+        let key = self.0.iter().find(|(key, _)| key == expr)?;
         Some(Expr::Column(key.1))
     }
 }
 
 impl Binder<'_> {
     /// Plans the aggregation and rewrites `outputs` in terms of its columns.
-    pub(super) fn grouped(
+    pub(super) fn bind_group_by(
         &mut self,
-        input: Plan,
+        input: LogicalPlan,
         keys: Vec<PlanExpr>,
-        found: Vec<(AggregateCall, ColumnId)>,
+        aggregates: Vec<(AggregateCall, ColumnId)>,
         outputs: &mut [(PlanExpr, Span)],
-    ) -> Outcome<Plan> {
-        let mut columns = Vec::with_capacity(keys.len() + found.len());
-        let mut made = Vec::new();
+    ) -> SqlResult<LogicalPlan> {
+        let mut columns = Vec::with_capacity(keys.len() + aggregates.len());
+        let mut computed_keys = Vec::new();
         for key in &keys {
             if let Expr::Column(id) = key {
                 columns.push(*id);
             } else {
-                let id = self.made("key", key);
+                let id = self.add_computed_column("key", key);
                 columns.push(id);
-                made.push((key.clone(), id));
+                computed_keys.push((key.clone(), id));
             }
         }
-        if !made.is_empty() {
+        if !computed_keys.is_empty() {
             for (output, _) in &mut *outputs {
-                *output = output.turn(&mut Keyed(&made))?;
+                *output = output.rewrite(&mut GroupKeyRewriter(&computed_keys))?;
             }
         }
-        let mut known = Ids::of(&columns);
-        let mut calls = Vec::with_capacity(found.len());
-        for (call, id) in found {
+        let mut available = ColumnSet::from_columns(&columns);
+        let mut calls = Vec::with_capacity(aggregates.len());
+        for (call, id) in aggregates {
             columns.push(id);
             calls.push(call);
         }
-        let inside = Ids::of(&input.columns);
+        let input_columns = ColumnSet::from_columns(&input.columns);
         for (output, span) in outputs.iter() {
-            for id in Ids::named(output).iter().filter(|it| inside.has(*it)) {
-                if known.has(id) {
+            for id in ColumnSet::from_expr(output).iter().filter(|it| input_columns.contains(*it)) {
+                if available.contains(id) {
                     continue;
                 }
-                if !self.dialect.is_sqlite() && !self.follows(id, &keys) {
+                if !self.dialect.is_sqlite() && !self.is_functionally_dependent(id, &keys) {
                     let name = &self.columns[id as usize].name;
                     let message = format!("{name} is neither in GROUP BY nor in an aggregate");
-                    return Err(Problem::at(*span, message)
+                    return Err(SqlError::at(*span, message)
                         .hint("a group has many rows: add it to GROUP BY, or take max() of it"));
                 }
                 // Take an ungrouped column from the group's first row.
-                known.add(id);
+                available.insert(id);
                 columns.push(id);
                 calls.push(AggregateCall {
                     function: Aggregate::First,
@@ -82,13 +83,16 @@ impl Binder<'_> {
                 });
             }
         }
-        Ok(Plan { operation: Operation::Group(Group { input, keys, calls }.into()), columns })
+        Ok(LogicalPlan {
+            operation: LogicalOp::Aggregate(Aggregation { input, keys, calls }.into()),
+            columns,
+        })
     }
 
     /// Whether `keys` include the primary key of the column's table.
-    fn follows(&self, id: ColumnId, keys: &[PlanExpr]) -> bool {
+    fn is_functionally_dependent(&self, id: ColumnId, keys: &[PlanExpr]) -> bool {
         let Some((table, _, first)) = &self.columns[id as usize].source else { return false };
-        let has = |at: &usize| keys.contains(&Expr::Column(first + *at as ColumnId));
-        table.indexes.iter().any(|index| index.primary && index.columns.iter().all(has))
+        let is_grouped = |i: &usize| keys.contains(&Expr::Column(first + *i as ColumnId));
+        table.indexes.iter().any(|index| index.primary && index.columns.iter().all(is_grouped))
     }
 }

@@ -1,37 +1,37 @@
 //! The binder: resolves names, checks types and turns a syntax tree into a logical plan.
 
-mod adapt;
-mod change;
+mod dml;
 mod expression;
+mod from_clause;
 mod group;
-mod number;
+mod numeric;
 mod query;
 mod recursive;
-mod rows;
+mod row_comparison;
 mod scope;
 mod select;
-mod source;
-mod time;
+mod temporal;
+mod type_check;
 mod window;
 
-pub use change::Over;
+pub use dml::RowProjection;
 pub use scope::Scope;
 
 use super::catalog::{Catalog, Table};
 use super::dialect::Dialect;
-use super::limit;
-use super::parse::ast::{Expr, Name, Named, Query};
-use super::plan::{ColumnId, Known, Operation, Plan, PlanExpr};
-use super::problem::{Outcome, Problem};
-use super::rule::plain;
-use super::step::constant;
+use super::error::{SqlError, SqlResult};
+use super::executor::evaluate_constant;
+use super::limits;
+use super::optimizer::compile_scalar;
+use super::parse::ast::{Cte, Expr, Ident, Query};
+use super::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
 use super::value::{Type, Value};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use expression::Calls;
-use recursive::Own;
+use expression::CallCollector;
+use recursive::RecursiveReference;
 use shardlab_base::text::nearest;
 
 /// Binds one statement.
@@ -40,119 +40,121 @@ pub struct Binder<'c> {
     catalog: &'c Catalog,
     dialect: Dialect,
     /// Column metadata, indexed by `ColumnId`.
-    pub columns: Vec<Known>,
-    tables: usize,
-    rows: usize,
+    pub columns: Vec<ColumnInfo>,
+    table_refs: usize,
+    row_comparisons: usize,
     /// Nesting depth of view and CTE expansion.
     depth: u16,
-    recursive: u32,
+    next_recursive_id: u32,
     /// Length of the prefix of `Catalog::statement_ctes` that is in scope.
-    given: usize,
+    visible_statement_ctes: usize,
     /// Leaves string literals in VALUES untyped, for the target columns to coerce.
-    pub writes: bool,
+    pub is_insert_source: bool,
 }
 
 #[derive(Clone, Debug)]
-pub struct Bound {
-    pub plan: Plan,
+pub struct BoundQuery {
+    pub plan: LogicalPlan,
     /// Output column names.
     pub names: Vec<String>,
 }
 
 /// The visible CTEs of one WITH clause, linked to the enclosing clauses.
 #[derive(Clone, Copy, Debug)]
-struct With<'w> {
-    named: &'w [Named],
+struct CteScope<'w> {
+    ctes: &'w [Cte],
     /// The recursive CTE being bound.
-    own: Option<&'w Own>,
-    up: Option<&'w Self>,
+    recursive: Option<&'w RecursiveReference>,
+    parent: Option<&'w Self>,
 }
 
 impl<'c> Binder<'c> {
     #[must_use]
     pub fn new(catalog: &'c Catalog, dialect: Dialect) -> Self {
-        let given = catalog.with.len();
+        let visible_statement_ctes = catalog.statement_ctes.len();
         Self {
             catalog,
             dialect,
             columns: Vec::new(),
-            tables: 0,
-            rows: 0,
+            table_refs: 0,
+            row_comparisons: 0,
             depth: 0,
-            recursive: 0,
-            given,
-            writes: false,
+            next_recursive_id: 0,
+            visible_statement_ctes,
+            is_insert_source: false,
         }
     }
 
-    pub fn bind(&mut self, query: &Query) -> Outcome<Bound> {
-        self.query(query, &Scope::default(), None)
+    pub fn bind(&mut self, query: &Query) -> SqlResult<BoundQuery> {
+        self.bind_query(query, &Scope::default(), None)
     }
 
     /// Counts a reference to a table, view or CTE against `MAX_TABLE_REFS`.
-    fn count(&mut self) -> Outcome<()> {
-        self.tables += 1;
-        if self.tables > limit::TABLES {
+    fn count_table_ref(&mut self) -> SqlResult<()> {
+        self.table_refs += 1;
+        if self.table_refs > limits::MAX_TABLE_REFS {
             let message = format!(
                 "a statement names more than {} tables, those of views counted",
-                limit::TABLES
+                limits::MAX_TABLE_REFS
             );
-            return Err(Problem::new(message));
+            return Err(SqlError::new(message));
         }
         Ok(())
     }
 
     /// Resolves untyped subquery outputs to TEXT, as PostgreSQL does.
-    fn settle(&mut self, plan: &Plan) {
+    fn resolve_unknown_types(&mut self, plan: &LogicalPlan) {
         for id in plan.columns.iter().filter(|_| !self.dialect.is_sqlite()) {
-            self.columns[*id as usize].kind.get_or_insert(Type::Text);
+            self.columns[*id as usize].data_type.get_or_insert(Type::Text);
         }
     }
 
     /// Plans a table scan, with the row ID as the last column.
-    pub fn scan(&mut self, table: &Rc<Table>) -> Outcome<Plan> {
-        self.count()?;
+    pub fn bind_scan(&mut self, table: &Rc<Table>) -> SqlResult<LogicalPlan> {
+        self.count_table_ref()?;
         let first = self.columns.len() as ColumnId;
         let mut columns = Vec::with_capacity(table.columns.len() + 1);
-        let kinds = table.columns.iter().map(|it| (it.name.as_str(), it.kind));
-        for (at, (name, kind)) in kinds.chain([("rowid", Type::BigInt)]).enumerate() {
-            let source = Some((Rc::clone(table), at, first));
+        let types = table.columns.iter().map(|it| (it.name.as_str(), it.data_type));
+        for (i, (name, data_type)) in types.chain([("rowid", Type::BigInt)]).enumerate() {
+            let source = Some((Rc::clone(table), i, first));
             let name = format!("{}.{name}", table.name);
-            columns.push(self.column(Known { name, kind: Some(kind), source }));
+            columns.push(self.add_column(ColumnInfo { name, data_type: Some(data_type), source }));
         }
-        Ok(Plan { operation: Operation::Scan(Rc::clone(table)), columns })
+        Ok(LogicalPlan { operation: LogicalOp::Scan(Rc::clone(table)), columns })
     }
 
     /// Binds an expression in which aggregates and window functions are not allowed.
-    pub fn over(&mut self, expr: &Expr, scope: &Scope<'_>) -> Outcome<PlanExpr> {
-        self.expression(expr, scope, None, &mut Calls::none("here"))
+    pub fn bind_scalar(&mut self, expr: &Expr, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
+        self.bind_expr(expr, scope, None, &mut CallCollector::forbidden("here"))
     }
 
-    pub fn condition(&mut self, expr: &Expr, scope: &Scope<'_>) -> Outcome<PlanExpr> {
-        let condition = self.over(expr, scope)?;
-        self.needs_truth(&condition, expr.span)?;
+    pub fn bind_predicate(&mut self, expr: &Expr, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
+        let condition = self.bind_scalar(expr, scope)?;
+        self.require_boolean(&condition, expr.span)?;
         Ok(condition)
     }
 
     /// Binds and evaluates an expression without column references.
-    pub fn value(&mut self, expr: &Expr) -> Outcome<Value> {
-        let bound = self.expression(expr, &Scope::default(), None, &mut Calls::none("here"))?;
-        let value = plain(&bound, &[]).and_then(|code| constant(&code, self.dialect));
-        value.map_err(|_| Problem::at(expr.span, "a fixed value is expected here"))
+    pub fn eval_constant(&mut self, expr: &Expr) -> SqlResult<Value> {
+        let bound =
+            self.bind_expr(expr, &Scope::default(), None, &mut CallCollector::forbidden("here"))?;
+        let value = compile_scalar(&bound, &[])
+            .and_then(|compiled| evaluate_constant(&compiled, self.dialect));
+        value.map_err(|_| SqlError::at(expr.span, "a fixed value is expected here"))
     }
 
-    fn column(&mut self, known: Known) -> ColumnId {
-        self.columns.push(known);
+    fn add_column(&mut self, info: ColumnInfo) -> ColumnId {
+        self.columns.push(info);
         self.columns.len() as ColumnId - 1
     }
 
-    fn made(&mut self, name: &str, expr: &PlanExpr) -> ColumnId {
-        let kind = self.kind(expr);
-        self.column(Known { name: name.into(), kind, source: None })
+    fn add_computed_column(&mut self, name: &str, expr: &PlanExpr) -> ColumnId {
+        let data_type = self.infer_type(expr);
+        self.add_column(ColumnInfo { name: name.into(), data_type, source: None })
     }
 
-    fn no_table(&self, name: &Name) -> Problem {
-        let problem = Problem::at(name.span, format!("there is no table {}", name.text));
-        problem.meant(nearest(&name.text, self.catalog.names()))
+    fn unknown_table_error(&self, name: &Ident) -> SqlError {
+        let error = SqlError::at(name.span, format!("there is no table {}", name.text));
+        error.with_suggestion(nearest(&name.text, self.catalog.relation_names()))
     }
 }

@@ -1,13 +1,13 @@
 //! Binds set operations, VALUES, ORDER BY and LIMIT.
 
-use super::expression::Calls;
-use super::number::wider;
-use super::scope::{How, Seen, Visible};
-use super::select::place;
-use super::{Binder, Bound, Scope, With};
-use crate::parse::ast::{self, Order, Part, Query, SetKind, SetOperator};
-use crate::plan::{ColumnId, Expr, Known, Operation, Plan, SortKey};
-use crate::problem::{Outcome, Problem, Span};
+use super::expression::CallCollector;
+use super::numeric::wider_type;
+use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
+use super::select::resolve_output_ref;
+use super::{Binder, BoundQuery, CteScope, Scope};
+use crate::error::{Span, SqlError, SqlResult};
+use crate::parse::ast::{self, OrderByExpr, Query, QueryTerm, SetKind, SetOperator};
+use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, SortKey};
 use crate::value::Type;
 use alloc::format;
 use alloc::string::String;
@@ -15,222 +15,255 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 /// Bounds plan depth: each change of set operator adds a level.
-const TURNS: u16 = 60;
+const MAX_SET_OP_DEPTH: u16 = 60;
 
 impl Binder<'_> {
-    pub(super) fn query(
+    pub(super) fn bind_query(
         &mut self,
         query: &Query,
-        up: &Scope<'_>,
-        with: Option<&With<'_>>,
-    ) -> Outcome<Bound> {
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundQuery> {
         if let Some(lock) = query.locks.first() {
             let message = "rows can only be locked by a whole query, not within one";
-            return Err(Problem::at(lock.span, message));
+            return Err(SqlError::at(lock.span, message));
         }
-        let own = With { named: &query.with, own: None, up: with };
-        let with = if query.with.is_empty() { with } else { Some(&own) };
+        let local_ctes = CteScope { ctes: &query.with, recursive: None, parent: ctes };
+        let ctes = if query.with.is_empty() { ctes } else { Some(&local_ctes) };
         let mut bound = match (&query.first, query.rest.is_empty()) {
-            (Part::Select(select), true) => self.select(select, &query.order, up, with)?,
+            (QueryTerm::Select(select), true) => {
+                self.bind_select(select, &query.order_by, outer_scope, ctes)?
+            }
             _ => {
-                let bound = self.parts(&query.first, &query.rest, up, with)?;
-                self.ordered(bound, &query.order, up, with)?
+                let bound =
+                    self.bind_set_operations(&query.first, &query.rest, outer_scope, ctes)?;
+                self.bind_output_order(bound, &query.order_by, outer_scope, ctes)?
             }
         };
-        let limit = self.amount(query.limit.as_ref())?;
-        let skip = self.amount(query.offset.as_ref())?.unwrap_or(0);
-        if limit.is_some() || skip > 0 {
+        let limit = self.eval_row_count(query.limit.as_ref())?;
+        let offset = self.eval_row_count(query.offset.as_ref())?.unwrap_or(0);
+        if limit.is_some() || offset > 0 {
             let columns = bound.plan.columns.clone();
-            let operation = Operation::Limit(bound.plan.into(), skip, limit);
-            bound.plan = Plan { operation, columns };
+            let operation = LogicalOp::Limit(bound.plan.into(), offset, limit);
+            bound.plan = LogicalPlan { operation, columns };
         }
         // Project away columns that only ORDER BY needed.
         if bound.plan.columns.len() > bound.names.len() {
             let columns = bound.plan.columns[..bound.names.len()].to_vec();
             let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
-            bound.plan = Plan { operation: Operation::Project(bound.plan.into(), exprs), columns };
+            bound.plan =
+                LogicalPlan { operation: LogicalOp::Project(bound.plan.into(), exprs), columns };
         }
         Ok(bound)
     }
 
-    pub(super) fn parts(
+    pub(super) fn bind_set_operations(
         &mut self,
-        first: &Part,
-        rest: &[(SetOperator, Part)],
-        up: &Scope<'_>,
-        with: Option<&With<'_>>,
-    ) -> Outcome<Bound> {
-        let mut bound = self.part(first, up, with)?;
-        let mut turns = 0;
-        let mut at = 0;
-        while let Some((operator, part)) = rest.get(at) {
-            let mut right = self.part(part, up, with)?;
-            at += 1;
+        first: &QueryTerm,
+        rest: &[(SetOperator, QueryTerm)],
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundQuery> {
+        let mut bound = self.bind_query_term(first, outer_scope, ctes)?;
+        let mut depth = 0;
+        let mut i = 0;
+        while let Some((operator, term)) = rest.get(i) {
+            let mut right = self.bind_query_term(term, outer_scope, ctes)?;
+            i += 1;
             // In PostgreSQL INTERSECT binds tighter than the others.
-            while let Some((next, part)) = rest.get(at)
+            while let Some((next, term)) = rest.get(i)
                 && next.kind == SetKind::Intersect
                 && operator.kind != SetKind::Intersect
                 && !self.dialect.is_sqlite()
             {
-                let more = self.part(part, up, with)?;
-                right = self.set(*next, right, more, span_of(part), &mut turns)?;
-                at += 1;
+                let operand = self.bind_query_term(term, outer_scope, ctes)?;
+                right =
+                    self.combine_set_operands(*next, right, operand, span_of(term), &mut depth)?;
+                i += 1;
             }
-            bound = self.set(*operator, bound, right, span_of(part), &mut turns)?;
+            bound =
+                self.combine_set_operands(*operator, bound, right, span_of(term), &mut depth)?;
         }
         Ok(bound)
     }
 
-    pub(super) fn part(
+    pub(super) fn bind_query_term(
         &mut self,
-        part: &Part,
-        up: &Scope<'_>,
-        with: Option<&With<'_>>,
-    ) -> Outcome<Bound> {
-        match part {
-            Part::Select(select) => self.select(select, &[], up, with),
-            Part::Query(query) => self.query(query, up, with),
-            Part::Values(rows, span) => self.values(rows, *span, up, with),
+        term: &QueryTerm,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundQuery> {
+        match term {
+            QueryTerm::Select(select) => self.bind_select(select, &[], outer_scope, ctes),
+            QueryTerm::Query(query) => self.bind_query(query, outer_scope, ctes),
+            QueryTerm::Values(rows, span) => self.bind_values(rows, *span, outer_scope, ctes),
         }
     }
 
-    fn values(
+    fn bind_values(
         &mut self,
         rows: &[Vec<ast::Expr>],
         span: Span,
-        up: &Scope<'_>,
-        with: Option<&With<'_>>,
-    ) -> Outcome<Bound> {
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundQuery> {
         let width = rows.first().map_or(0, Vec::len);
         let mut values = Vec::with_capacity(rows.len());
-        let mut kinds: Vec<Option<Type>> = vec![None; width];
+        let mut types: Vec<Option<Type>> = vec![None; width];
         for row in rows {
             if row.len() != width {
                 let message = format!("this row has {} values, the first has {width}", row.len());
-                return Err(Problem::at(row.first().map_or(span, |it| it.span), message));
+                return Err(SqlError::at(row.first().map_or(span, |it| it.span), message));
             }
             let mut bound = Vec::with_capacity(width);
-            for (expr, kind) in row.iter().zip(&mut kinds) {
-                let expr = self.expression(expr, up, with, &mut Calls::none("in VALUES"))?;
-                *kind = wider(*kind, self.kind(&expr));
+            for (expr, data_type) in row.iter().zip(&mut types) {
+                let expr = self.bind_expr(
+                    expr,
+                    outer_scope,
+                    ctes,
+                    &mut CallCollector::forbidden("in VALUES"),
+                )?;
+                *data_type = wider_type(*data_type, self.infer_type(&expr));
                 bound.push(expr);
             }
             values.push(bound);
         }
         for row in &mut values {
-            for (expr, kind) in row.iter_mut().zip(&kinds) {
+            for (expr, data_type) in row.iter_mut().zip(&types) {
                 // In an INSERT, string literals take the type of the target column.
-                let is_fit = match self.kind(expr) {
-                    Some(own) => own.is_number(),
-                    None => !self.writes && *kind != Some(Type::Text),
+                let should_coerce = match self.infer_type(expr) {
+                    Some(actual) => actual.is_number(),
+                    None => !self.is_insert_source && *data_type != Some(Type::Text),
                 };
-                if let Some(kind) = kind.filter(|_| is_fit && !self.dialect.is_sqlite()) {
-                    self.convert(expr, kind, span)?;
+                if let Some(data_type) =
+                    data_type.filter(|_| should_coerce && !self.dialect.is_sqlite())
+                {
+                    self.coerce(expr, data_type, span)?;
                 }
             }
         }
-        let names: Vec<String> = (1..=width).map(|at| format!("column{at}")).collect();
-        let known = names.iter().zip(kinds).map(|(name, kind)| Known {
+        let names: Vec<String> = (1..=width).map(|i| format!("column{i}")).collect();
+        let info = names.iter().zip(types).map(|(name, data_type)| ColumnInfo {
             name: name.clone(),
-            kind,
+            data_type,
             source: None,
         });
-        let columns = known.map(|known| self.column(known)).collect();
-        Ok(Bound { plan: Plan { operation: Operation::Values(values), columns }, names })
+        let columns = info.map(|info| self.add_column(info)).collect();
+        Ok(BoundQuery {
+            plan: LogicalPlan { operation: LogicalOp::Values(values), columns },
+            names,
+        })
     }
 
-    fn set(
+    fn combine_set_operands(
         &mut self,
         operator: SetOperator,
-        mut left: Bound,
-        right: Bound,
+        mut left: BoundQuery,
+        right: BoundQuery,
         span: Span,
-        turns: &mut u16,
-    ) -> Outcome<Bound> {
-        let (width, other) = (left.names.len(), right.names.len());
-        if width != other {
-            let message = format!("this query gives {other} columns, the one before it {width}");
-            return Err(Problem::at(span, message));
+        depth: &mut u16,
+    ) -> SqlResult<BoundQuery> {
+        let (width, right_width) = (left.names.len(), right.names.len());
+        if width != right_width {
+            let message =
+                format!("this query gives {right_width} columns, the one before it {width}");
+            return Err(SqlError::at(span, message));
         }
-        let kinds = self.common(&left, &right, span)?;
-        left.plan = self.held_as(left.plan, &kinds, span)?;
-        let right = self.held_as(right.plan, &kinds, span)?;
+        let types = self.set_operation_types(&left, &right, span)?;
+        left.plan = self.coerce_columns(left.plan, &types, span)?;
+        let right = self.coerce_columns(right.plan, &types, span)?;
         // Flatten a run of the same operator into one node.
-        if let Operation::Set(known, inputs) = &mut left.plan.operation
-            && *known == operator
+        if let LogicalOp::Set(left_operator, inputs) = &mut left.plan.operation
+            && *left_operator == operator
         {
             inputs.push(right);
-            for (id, kind) in left.plan.columns.iter().zip(kinds) {
-                self.columns[*id as usize].kind = kind;
+            for (id, data_type) in left.plan.columns.iter().zip(types) {
+                self.columns[*id as usize].data_type = data_type;
             }
             return Ok(left);
         }
-        *turns += 1;
-        if *turns > TURNS {
-            let message = format!("UNION, EXCEPT and INTERSECT take turns more than {TURNS} times");
-            return Err(Problem::at(span, message));
+        *depth += 1;
+        if *depth > MAX_SET_OP_DEPTH {
+            let message = format!(
+                "UNION, EXCEPT and INTERSECT take turns more than {MAX_SET_OP_DEPTH} times"
+            );
+            return Err(SqlError::at(span, message));
         }
         let mut columns = Vec::with_capacity(width);
-        for (name, kind) in left.names.iter().zip(kinds) {
-            columns.push(self.column(Known { name: name.clone(), kind, source: None }));
+        for (name, data_type) in left.names.iter().zip(types) {
+            columns.push(self.add_column(ColumnInfo {
+                name: name.clone(),
+                data_type,
+                source: None,
+            }));
         }
-        let operation = Operation::Set(operator, vec![left.plan, right]);
-        Ok(Bound { plan: Plan { operation, columns }, names: left.names })
+        let operation = LogicalOp::Set(operator, vec![left.plan, right]);
+        Ok(BoundQuery { plan: LogicalPlan { operation, columns }, names: left.names })
     }
 
-    fn common(&self, left: &Bound, right: &Bound, span: Span) -> Outcome<Vec<Option<Type>>> {
-        let kind = |id: &ColumnId| self.columns[*id as usize].kind;
+    fn set_operation_types(
+        &self,
+        left: &BoundQuery,
+        right: &BoundQuery,
+        span: Span,
+    ) -> SqlResult<Vec<Option<Type>>> {
+        let data_type = |id: &ColumnId| self.columns[*id as usize].data_type;
         let pairs = left.plan.columns.iter().zip(&right.plan.columns).enumerate();
-        let common = pairs.map(|(at, (one, other))| match (kind(one), kind(other)) {
-            (Some(one), Some(other)) if !one.is_like(other) && !self.dialect.is_sqlite() => {
-                let (at, one, other) = (at + 1, one.word(), other.word());
-                let message = format!("column {at} is {other} here, but {one} before");
-                Err(Problem::at(span, message))
+        let common = pairs.map(|(i, (lhs, rhs))| match (data_type(lhs), data_type(rhs)) {
+            (Some(lhs), Some(rhs)) if !lhs.is_comparable_with(rhs) && !self.dialect.is_sqlite() => {
+                let (i, lhs, rhs) = (i + 1, lhs.name(), rhs.name());
+                let message = format!("column {i} is {rhs} here, but {lhs} before");
+                Err(SqlError::at(span, message))
             }
-            (one, other) => Ok(wider(one, other)),
+            (lhs, rhs) => Ok(wider_type(lhs, rhs)),
         });
         common.collect()
     }
 
     /// Binds an ORDER BY that may only refer to output columns, by name or ordinal.
-    fn ordered(
+    fn bind_output_order(
         &mut self,
-        bound: Bound,
-        order: &[Order],
-        up: &Scope<'_>,
-        with: Option<&With<'_>>,
-    ) -> Outcome<Bound> {
+        bound: BoundQuery,
+        order: &[OrderByExpr],
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundQuery> {
         if order.is_empty() {
             return Ok(bound);
         }
-        let Bound { mut plan, names } = bound;
+        let BoundQuery { mut plan, names } = bound;
         let columns = names.iter().zip(&plan.columns);
-        let columns =
-            columns.map(|(name, id)| Seen { name: name.clone(), id: *id, how: How::Plainly });
-        let source = Visible { name: None, columns: columns.collect() };
-        let scope = Scope { sources: vec![source], up: Some(up) };
+        let columns = columns.map(|(name, id)| ScopeColumn {
+            name: name.clone(),
+            id: *id,
+            visibility: ColumnVisibility::Normal,
+        });
+        let source = ScopeRelation { name: None, columns: columns.collect() };
+        let scope = Scope { relations: vec![source], parent: Some(outer_scope) };
         let mut keys: Vec<SortKey> = Vec::with_capacity(order.len());
         for key in order {
-            let by = match place(&key.by, &names, names.len())? {
-                Some(at) => Expr::Column(plan.columns[at]),
-                None => self.expression(&key.by, &scope, with, &mut Calls::none("here"))?,
+            let expr = match resolve_output_ref(&key.expr, &names, names.len())? {
+                Some(i) => Expr::Column(plan.columns[i]),
+                None => {
+                    self.bind_expr(&key.expr, &scope, ctes, &mut CallCollector::forbidden("here"))?
+                }
             };
-            let Expr::Column(id) = by else {
+            let Expr::Column(id) = expr else {
                 let message = "what UNION and its like give is put in order by columns alone";
-                return Err(Problem::at(key.by.span, message));
+                return Err(SqlError::at(key.expr.span, message));
             };
-            keys.push(self.key_of(key, id));
+            keys.push(self.sort_key(key, id));
         }
         let columns = plan.columns.clone();
-        plan = Plan { operation: Operation::Sort(plan.into(), keys), columns };
-        Ok(Bound { plan, names })
+        plan = LogicalPlan { operation: LogicalOp::Sort(plan.into(), keys), columns };
+        Ok(BoundQuery { plan, names })
     }
 }
 
-pub(super) fn span_of(part: &Part) -> Span {
-    match part {
-        Part::Select(select) => select.span,
-        Part::Values(_, span) => *span,
-        Part::Query(query) => span_of(&query.first),
+pub(super) fn span_of(term: &QueryTerm) -> Span {
+    match term {
+        QueryTerm::Select(select) => select.span,
+        QueryTerm::Values(_, span) => *span,
+        QueryTerm::Query(query) => span_of(&query.first),
     }
 }

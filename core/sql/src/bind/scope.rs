@@ -1,9 +1,9 @@
 //! Column name resolution.
 
 use crate::catalog::Table;
-use crate::parse::ast::Name;
-use crate::plan::{ColumnId, Ids};
-use crate::problem::{Outcome, Problem};
+use crate::error::{SqlError, SqlResult};
+use crate::parse::ast::Ident;
+use crate::plan::{ColumnId, ColumnSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -13,67 +13,75 @@ use shardlab_base::text::nearest;
 /// The relations visible at one query level, linked to the enclosing levels.
 #[derive(Clone, Debug, Default)]
 pub struct Scope<'s> {
-    pub(super) sources: Vec<Visible>,
-    pub(super) up: Option<&'s Self>,
+    pub(super) relations: Vec<ScopeRelation>,
+    pub(super) parent: Option<&'s Self>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Visible {
+pub(super) struct ScopeRelation {
     /// `None` for unnamed relations, such as the merged columns of a USING join.
     pub(super) name: Option<String>,
-    pub(super) columns: Vec<Seen>,
+    pub(super) columns: Vec<ScopeColumn>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Seen {
+pub(super) struct ScopeColumn {
     pub(super) name: String,
     pub(super) id: ColumnId,
-    pub(super) how: How,
+    pub(super) visibility: ColumnVisibility,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum How {
+pub(super) enum ColumnVisibility {
     /// Visible by name and in `*`.
-    Plainly,
+    Normal,
     /// Needs a table qualifier, for example because USING merged the column.
-    Qualified,
+    QualifiedOnly,
     /// Visible by name but not in `*`, like `rowid`.
     Hidden,
 }
 
 impl<'s> Scope<'s> {
-    pub(super) fn table(table: &Table, alias: Option<&Name>, columns: &[ColumnId]) -> Self {
-        let names = table.columns.iter().map(|it| it.name.as_str());
-        let name = alias.map_or(&table.name, |it| &it.text);
-        let visible = Visible::new(Some(name.clone()), names, columns);
-        Self { sources: vec![visible], up: None }
+    pub(super) fn for_table(
+        for_table: &Table,
+        alias: Option<&Ident>,
+        columns: &[ColumnId],
+    ) -> Self {
+        let names = for_table.columns.iter().map(|it| it.name.as_str());
+        let name = alias.map_or(&for_table.name, |it| &it.text);
+        let relation = ScopeRelation::new(Some(name.clone()), names, columns);
+        Self { relations: vec![relation], parent: None }
     }
 
     /// Resolves a column in the innermost scope that has it.
-    pub(super) fn find(&self, table: Option<&Name>, name: &Name) -> Outcome<ColumnId> {
+    pub(super) fn resolve(&self, table: Option<&Ident>, name: &Ident) -> SqlResult<ColumnId> {
         let mut scope = Some(self);
-        while let Some(here) = scope {
-            if let Some(id) = here.find_here(table, name)? {
+        while let Some(current) = scope {
+            if let Some(id) = current.resolve_local(table, name)? {
                 return Ok(id);
             }
-            scope = here.up;
+            scope = current.parent;
         }
-        Err(self.unknown(table, name))
+        Err(self.unresolved_error(table, name))
     }
 
-    pub(super) fn find_here(&self, table: Option<&Name>, name: &Name) -> Outcome<Option<ColumnId>> {
+    pub(super) fn resolve_local(
+        &self,
+        table: Option<&Ident>,
+        name: &Ident,
+    ) -> SqlResult<Option<ColumnId>> {
         let mut found = None;
-        for source in &self.sources {
-            if table.is_some_and(|table| source.name.as_ref() != Some(&table.text)) {
+        for relation in &self.relations {
+            if table.is_some_and(|table| relation.name.as_ref() != Some(&table.text)) {
                 continue;
             }
-            for column in source.columns.iter().filter(|it| it.name == name.text) {
-                if table.is_none() && column.how == How::Qualified {
+            for column in relation.columns.iter().filter(|it| it.name == name.text) {
+                if table.is_none() && column.visibility == ColumnVisibility::QualifiedOnly {
                     continue;
                 }
                 if found.is_some_and(|id| id != column.id) {
                     let message = format!("{} is in more than one table", name.text);
-                    return Err(Problem::at(name.span, message)
+                    return Err(SqlError::at(name.span, message)
                         .hint("say which: put the name of the table before it, with a dot"));
                 }
                 found = Some(column.id);
@@ -83,52 +91,61 @@ impl<'s> Scope<'s> {
     }
 
     /// Whether `referenced` has a column of an enclosing scope and none of this one.
-    pub(super) fn is_outside(&self, named: &Ids) -> bool {
-        let is_here = self.sources.iter().flat_map(|it| &it.columns).any(|it| named.has(it.id));
-        !is_here && self.up.is_some_and(|up| up.has(named))
+    pub(super) fn has_only_outer_references(&self, referenced: &ColumnSet) -> bool {
+        let is_local =
+            self.relations.iter().flat_map(|it| &it.columns).any(|it| referenced.contains(it.id));
+        !is_local && self.parent.is_some_and(|parent| parent.defines_any(referenced))
     }
 
-    fn has(&self, named: &Ids) -> bool {
-        self.sources.iter().flat_map(|it| &it.columns).any(|it| named.has(it.id))
-            || self.up.is_some_and(|up| up.has(named))
+    fn defines_any(&self, referenced: &ColumnSet) -> bool {
+        self.relations.iter().flat_map(|it| &it.columns).any(|it| referenced.contains(it.id))
+            || self.parent.is_some_and(|parent| parent.defines_any(referenced))
     }
 
-    fn unknown(&self, table: Option<&Name>, name: &Name) -> Problem {
+    fn unresolved_error(&self, table: Option<&Ident>, name: &Ident) -> SqlError {
         let (mut tables, mut columns) = (Vec::new(), Vec::new());
         let mut scope = Some(self);
-        while let Some(here) = scope {
-            for source in &here.sources {
-                tables.extend(source.name.as_deref());
-                let is_meant = table.is_none_or(|table| source.name.as_ref() == Some(&table.text));
-                let plain = source.columns.iter().filter(|it| it.how != How::Hidden && is_meant);
-                columns.extend(plain.map(|it| it.name.as_str()));
+        while let Some(current) = scope {
+            for relation in &current.relations {
+                tables.extend(relation.name.as_deref());
+                let matches_table =
+                    table.is_none_or(|table| relation.name.as_ref() == Some(&table.text));
+                let candidates = relation
+                    .columns
+                    .iter()
+                    .filter(|it| it.visibility != ColumnVisibility::Hidden && matches_table);
+                columns.extend(candidates.map(|it| it.name.as_str()));
             }
-            scope = here.up;
+            scope = current.parent;
         }
         match table {
             Some(table) if !tables.contains(&table.text.as_str()) => {
                 let message = format!("there is no table {} in this query", table.text);
-                Problem::at(table.span, message).meant(nearest(&table.text, tables.into_iter()))
+                SqlError::at(table.span, message)
+                    .with_suggestion(nearest(&table.text, tables.into_iter()))
             }
             _ => {
                 let message = format!("there is no column {}", name.text);
-                Problem::at(name.span, message).meant(nearest(&name.text, columns.into_iter()))
+                SqlError::at(name.span, message)
+                    .with_suggestion(nearest(&name.text, columns.into_iter()))
             }
         }
     }
 }
 
-impl Visible {
+impl ScopeRelation {
     /// A column beyond the end of `names` becomes the hidden `rowid`.
     pub(super) fn new<'n>(
         name: Option<String>,
         names: impl Iterator<Item = &'n str>,
         columns: &[ColumnId],
     ) -> Self {
-        let names = names.map(|name| (name, How::Plainly)).chain([("rowid", How::Hidden)]);
+        let names = names
+            .map(|name| (name, ColumnVisibility::Normal))
+            .chain([("rowid", ColumnVisibility::Hidden)]);
         let columns = names
             .zip(columns)
-            .map(|((name, how), id)| Seen { name: name.into(), id: *id, how })
+            .map(|((name, visibility), id)| ScopeColumn { name: name.into(), id: *id, visibility })
             .collect();
         Self { name, columns }
     }

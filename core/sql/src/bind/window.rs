@@ -1,98 +1,102 @@
 //! Binds window functions and their frames.
 
-use super::expression::Calls;
-use super::{Binder, Scope, With};
-use crate::parse::ast::{self, Call, Edge, Expr as Written, FrameUnit, Name, Order, Window};
-use crate::plan::{Aggregate, Expr, Frame, Known, PlanExpr, WindowCall, WindowFunction};
-use crate::problem::{Outcome, Problem, Span};
+use super::expression::CallCollector;
+use super::{Binder, CteScope, Scope};
+use crate::error::{Span, SqlError, SqlResult};
+use crate::parse::ast::{
+    self, Expr as AstExpr, FrameBound, FrameUnit, FunctionCall, Ident, OrderByExpr, WindowSpec,
+};
+use crate::plan::{Aggregate, ColumnInfo, Expr, PlanExpr, WindowCall, WindowFrame, WindowFunction};
 use crate::value::{Type, Value};
 use alloc::borrow::Cow;
 use alloc::format;
 use alloc::vec::Vec;
 
 impl Binder<'_> {
-    pub(super) fn over_window(
+    pub(super) fn bind_window_call(
         &mut self,
-        call: &Call,
-        over: &Window,
+        call: &FunctionCall,
+        over: &WindowSpec,
         span: Span,
         scope: &Scope<'_>,
-        with: Option<&With<'_>>,
-        calls: &mut Calls,
-    ) -> Outcome<PlanExpr> {
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<PlanExpr> {
         let name = &call.name.text;
         let Some(windows) = calls.windows.take() else {
             let message =
                 "a window function stands in SELECT or ORDER BY, and not within another one";
             return Err(
-                Problem::at(span, message).hint("a query round this one can ask for its value")
+                SqlError::at(span, message).hint("a query round this one can ask for its value")
             );
         };
         let count = call.arguments.len();
-        let (function, aggregate) = match WindowFunction::named(name) {
-            Some((function, least, most)) => {
-                if count < least || count > most || call.star || call.distinct {
-                    let message = format!("{name} takes {least} to {most} values, not {count}");
-                    return Err(Problem::at(span, message));
+        let (function, aggregate) = match WindowFunction::from_name(name) {
+            Some((function, min_args, max_args)) => {
+                if count < min_args || count > max_args || call.star || call.distinct {
+                    let message =
+                        format!("{name} takes {min_args} to {max_args} values, not {count}");
+                    return Err(SqlError::at(span, message));
                 }
                 (function, None)
             }
             None => {
-                let Some(function) = Aggregate::named(name, self.dialect) else {
-                    return Err(Problem::at(
+                let Some(function) = Aggregate::from_name(name, self.dialect) else {
+                    return Err(SqlError::at(
                         call.name.span,
                         format!("there is no window function {name}"),
                     ));
                 };
-                let most = if function == Aggregate::Join { 2 } else { 1 };
-                if count > most || count == 0 && function != Aggregate::Count {
-                    return Err(Problem::at(span, format!("{name} takes one value, not {count}")));
+                let max_args = if function == Aggregate::StringAgg { 2 } else { 1 };
+                if count > max_args || count == 0 && function != Aggregate::Count {
+                    return Err(SqlError::at(span, format!("{name} takes one value, not {count}")));
                 }
                 (WindowFunction::Aggregate, Some((function, call.distinct)))
             }
         };
         if call.distinct {
-            return Err(Problem::at(span, "a window function takes no DISTINCT")
+            return Err(SqlError::at(span, "a window function takes no DISTINCT")
                 .hint("a query round this one can count different values"));
         }
-        let over = whole(over, &calls.named)?;
-        let mut given = Vec::with_capacity(count);
+        let over = resolve_window(over, &calls.named_windows)?;
+        let mut args = Vec::with_capacity(count);
         for expr in &call.arguments {
-            given.push(self.expression(expr, scope, with, calls)?);
+            args.push(self.bind_expr(expr, scope, ctes, calls)?);
         }
         if let (WindowFunction::Lag | WindowFunction::Lead, [value, _, default]) =
-            (function, &mut given[..])
+            (function, &mut args[..])
         {
             // The default must have the type of the value.
-            self.alike(&mut [value, default], span)?;
+            self.unify_types(&mut [value, default], span)?;
         }
         let mut filter = None;
         if let Some(condition) = &call.filter {
             if aggregate.is_none() {
                 let message = format!("{name} takes no FILTER, as it is no aggregate");
-                return Err(Problem::at(condition.span, message));
+                return Err(SqlError::at(condition.span, message));
             }
-            let bound = self.expression(condition, scope, with, calls)?;
-            self.needs_truth(&bound, condition.span)?;
+            let bound = self.bind_expr(condition, scope, ctes, calls)?;
+            self.require_boolean(&bound, condition.span)?;
             filter = Some(bound);
         }
-        let mut partition = Vec::with_capacity(over.partition.len());
-        for expr in &over.partition {
-            partition.push(self.expression(expr, scope, with, calls)?);
+        let mut partition = Vec::with_capacity(over.partition_by.len());
+        for expr in &over.partition_by {
+            partition.push(self.bind_expr(expr, scope, ctes, calls)?);
         }
-        let mut order = Vec::with_capacity(over.order.len());
-        for key in &over.order {
-            let by = self.expression(&key.by, scope, with, calls)?;
-            let sort = self.key_of(key, 0);
-            order.push((by, sort.descending, sort.nulls_first));
+        let mut order = Vec::with_capacity(over.order_by.len());
+        for key in &over.order_by {
+            let sort_expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
+            let sort = self.sort_key(key, 0);
+            order.push((sort_expr, sort.descending, sort.nulls_first));
         }
         let frame = match &over.frame {
             Some(frame) => self.frame(frame, &order)?,
-            None => Frame::default(),
+            None => WindowFrame::default(),
         };
-        let aggregate = aggregate.map(|(it, distinct)| (self.summed(it, given.first()), distinct));
-        let kind = match (function, aggregate) {
-            (_, Some((aggregate, _))) => self.aggregate_kind(aggregate, given.first()),
+        let aggregate =
+            aggregate.map(|(it, distinct)| (self.resolve_sum(it, args.first()), distinct));
+        let data_type = match (function, aggregate) {
+            (_, Some((aggregate, _))) => self.aggregate_type(aggregate, args.first()),
             (
                 WindowFunction::Lag
                 | WindowFunction::Lead
@@ -100,97 +104,125 @@ impl Binder<'_> {
                 | WindowFunction::LastValue
                 | WindowFunction::NthValue,
                 None,
-            ) => given.first().and_then(|it| self.kind(it)),
+            ) => args.first().and_then(|it| self.infer_type(it)),
             (WindowFunction::PercentRank | WindowFunction::CumeDist, None) => Some(Type::Real),
             _ => Some(Type::BigInt),
         };
-        let id = self.column(Known { name: name.clone(), kind, source: None });
+        let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
         let mut windows = windows;
         windows
-            .push((WindowCall { function, aggregate, given, filter, partition, order, frame }, id));
+            .push((WindowCall { function, aggregate, args, filter, partition, order, frame }, id));
         calls.windows = Some(windows);
         Ok(Expr::Column(id))
     }
-    fn frame(&mut self, frame: &ast::Frame, order: &[(PlanExpr, bool, bool)]) -> Outcome<Frame> {
-        let refuse = |message: &str| Err(Problem::at(frame.span, message));
-        match (&frame.from, &frame.to) {
-            (Edge::Last, _) => return refuse("a frame cannot begin with UNBOUNDED FOLLOWING"),
-            (_, Edge::First) => return refuse("a frame cannot end with UNBOUNDED PRECEDING"),
-            (Edge::Here | Edge::After(_), Edge::Before(_)) | (Edge::After(_), Edge::Here) => {
-                return refuse("this frame ends before it begins");
+    fn frame(
+        &mut self,
+        frame: &ast::Frame,
+        order: &[(PlanExpr, bool, bool)],
+    ) -> SqlResult<WindowFrame> {
+        let error = |message: &str| Err(SqlError::at(frame.span, message));
+        match (&frame.start, &frame.end) {
+            (FrameBound::UnboundedFollowing, _) => {
+                return error("a frame cannot begin with UNBOUNDED FOLLOWING");
+            }
+            (_, FrameBound::UnboundedPreceding) => {
+                return error("a frame cannot end with UNBOUNDED PRECEDING");
+            }
+            (FrameBound::CurrentRow | FrameBound::Following(_), FrameBound::Preceding(_))
+            | (FrameBound::Following(_), FrameBound::CurrentRow) => {
+                return error("this frame ends before it begins");
             }
             _ => {}
         }
-        let is_far = |edge: &Edge<Written>| matches!(edge, Edge::Before(_) | Edge::After(_));
+        let has_offset = |frame_bound: &FrameBound<AstExpr>| {
+            matches!(frame_bound, FrameBound::Preceding(_) | FrameBound::Following(_))
+        };
         if frame.unit == FrameUnit::Groups && order.is_empty() {
-            return refuse("GROUPS needs ORDER BY: groups are equal in it");
+            return error("GROUPS needs ORDER BY: groups are equal in it");
         }
-        let mut kind = Some(Type::BigInt);
-        if frame.unit == FrameUnit::Range && (is_far(&frame.from) || is_far(&frame.to)) {
-            let [(by, ..)] = order else {
-                return refuse("RANGE with a distance needs ORDER BY with one key");
+        let mut data_type = Some(Type::BigInt);
+        if frame.unit == FrameUnit::Range && (has_offset(&frame.start) || has_offset(&frame.end)) {
+            let [(sort_expr, ..)] = order else {
+                return error("RANGE with a distance needs ORDER BY with one key");
             };
-            kind = self.kind(by);
-            if kind.is_none_or(|it| !it.is_number()) && !self.dialect.is_sqlite() {
-                return refuse("RANGE with a distance needs rows in the order of numbers");
+            data_type = self.infer_type(sort_expr);
+            if data_type.is_none_or(|it| !it.is_number()) && !self.dialect.is_sqlite() {
+                return error("RANGE with a distance needs rows in the order of numbers");
             }
         }
-        Ok(Frame {
+        Ok(WindowFrame {
             unit: frame.unit,
-            from: self.edge(&frame.from, kind)?,
-            to: self.edge(&frame.to, kind)?,
-            without: frame.without,
+            from: self.frame_bound(&frame.start, data_type)?,
+            to: self.frame_bound(&frame.end, data_type)?,
+            exclusion: frame.exclusion,
         })
     }
 
-    fn edge(&mut self, edge: &Edge<Written>, kind: Option<Type>) -> Outcome<Edge<Value>> {
-        let mut distance = |by: &Written| match self.value(by)? {
-            Value::Integer(by) if by >= 0 => Ok(Value::Integer(by)),
-            Value::Real(by) if by >= 0.0 && !kind.is_some_and(Type::is_whole) => {
-                Ok(Value::Real(by))
+    fn frame_bound(
+        &mut self,
+        frame_bound: &FrameBound<AstExpr>,
+        data_type: Option<Type>,
+    ) -> SqlResult<FrameBound<Value>> {
+        let mut eval_offset = |offset: &AstExpr| match self.eval_constant(offset)? {
+            Value::Integer(offset) if offset >= 0 => Ok(Value::Integer(offset)),
+            Value::Real(offset) if offset >= 0.0 && !data_type.is_some_and(Type::is_integer) => {
+                Ok(Value::Real(offset))
             }
-            Value::Numeric(by) if !by.is_negative() && !kind.is_some_and(Type::is_whole) => {
-                Ok(Value::Numeric(by))
+            Value::Numeric(offset)
+                if !offset.is_negative() && !data_type.is_some_and(Type::is_integer) =>
+            {
+                Ok(Value::Numeric(offset))
             }
             _ => {
-                let whole = if kind.is_some_and(Type::is_whole) { "whole " } else { "" };
-                Err(Problem::at(by.span, format!("a {whole}number is expected here, 0 or more")))
+                let qualifier = if data_type.is_some_and(Type::is_integer) { "whole " } else { "" };
+                Err(SqlError::at(
+                    offset.span,
+                    format!("a {qualifier}number is expected here, 0 or more"),
+                ))
             }
         };
-        Ok(match edge {
-            Edge::First => Edge::First,
-            Edge::Before(by) => Edge::Before(distance(by)?),
-            Edge::Here => Edge::Here,
-            Edge::After(by) => Edge::After(distance(by)?),
-            Edge::Last => Edge::Last,
+        Ok(match frame_bound {
+            FrameBound::UnboundedPreceding => FrameBound::UnboundedPreceding,
+            FrameBound::Preceding(offset) => FrameBound::Preceding(eval_offset(offset)?),
+            FrameBound::CurrentRow => FrameBound::CurrentRow,
+            FrameBound::Following(offset) => FrameBound::Following(eval_offset(offset)?),
+            FrameBound::UnboundedFollowing => FrameBound::UnboundedFollowing,
         })
     }
 }
 
 /// Merges `window` with the named window that it references.
-fn whole<'w>(window: &'w Window, named: &[(Name, Window)]) -> Outcome<Cow<'w, Window>> {
-    let Some((name, is_alone)) = &window.base else { return Ok(Cow::Borrowed(window)) };
-    let Some(at) = named.iter().position(|it| it.0.text == name.text) else {
+fn resolve_window<'w>(
+    window: &'w WindowSpec,
+    named: &[(Ident, WindowSpec)],
+) -> SqlResult<Cow<'w, WindowSpec>> {
+    let Some((name, is_bare_reference)) = &window.base else { return Ok(Cow::Borrowed(window)) };
+    let Some(i) = named.iter().position(|it| it.0.text == name.text) else {
         let names = named.iter().map(|it| it.0.text.as_str());
-        let problem = Problem::at(name.span, format!("there is no window {}", name.text));
-        return Err(problem.meant(shardlab_base::text::nearest(&name.text, names)));
+        let error = SqlError::at(name.span, format!("there is no window {}", name.text));
+        return Err(error.with_suggestion(shardlab_base::text::nearest(&name.text, names)));
     };
     // A window may reference only earlier windows.
-    let base = whole(&named[at].1, &named[..at])?.into_owned();
-    if *is_alone {
+    let base = resolve_window(&named[i].1, &named[..i])?.into_owned();
+    if *is_bare_reference {
         return Ok(Cow::Owned(base));
     }
-    let again = if base.frame.is_some() {
+    let conflict = if base.frame.is_some() {
         "has a frame, so nothing can be added to it"
-    } else if !window.partition.is_empty() {
+    } else if !window.partition_by.is_empty() {
         "says already what PARTITION BY is, or that there is none"
-    } else if !window.order.is_empty() && !base.order.is_empty() {
+    } else if !window.order_by.is_empty() && !base.order_by.is_empty() {
         "has ORDER BY already"
     } else {
-        let order: Vec<Order> =
-            if base.order.is_empty() { window.order.clone() } else { base.order };
+        let order: Vec<OrderByExpr> =
+            if base.order_by.is_empty() { window.order_by.clone() } else { base.order_by };
         let frame = window.frame.clone();
-        return Ok(Cow::Owned(Window { base: None, partition: base.partition, order, frame }));
+        return Ok(Cow::Owned(WindowSpec {
+            base: None,
+            partition_by: base.partition_by,
+            order_by: order,
+            frame,
+        }));
     };
-    Err(Problem::at(name.span, format!("window {} {again}", name.text)))
+    Err(SqlError::at(name.span, format!("window {} {conflict}", name.text)))
 }

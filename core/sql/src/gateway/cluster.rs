@@ -1,20 +1,20 @@
 //! Runs a gateway and its shards in one process, without a network.
 
-use super::{Gateway, Job, Reply, Settings, Turn};
+use super::{Gateway, JobStep, Reply, Settings, StatementJob};
+use crate::error::{SqlError, SqlResult};
 use crate::parse::{parse, statement::Statement};
-use crate::problem::{Outcome, Problem};
-use crate::shard::{Answer, Store};
+use crate::shard::{ShardResponse, ShardStore};
 use alloc::format;
 use alloc::vec::Vec;
-use shardlab_base::Watch;
+use shardlab_base::BudgetRef;
 
 /// An in-process database that delivers shard requests synchronously.
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub(super) gateway: Gateway,
-    pub(super) shards: Vec<Store>,
+    pub(super) shards: Vec<ShardStore>,
     /// Blocked statements and their sessions, oldest first.
-    waiting: Vec<(u32, Job)>,
+    waiting: Vec<(u32, StatementJob)>,
     /// Total rows processed by the shards.
     pub work: u64,
 }
@@ -22,9 +22,9 @@ pub struct Cluster {
 /// The result of running a statement as far as possible.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Progress {
-    Done(Outcome<Reply>),
+    Done(SqlResult<Reply>),
     /// Waiting for another session.
-    Waits,
+    Blocked,
 }
 
 impl Cluster {
@@ -32,25 +32,26 @@ impl Cluster {
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         let settings = Settings { shards: settings.shards.max(1), ..settings };
-        let shards =
-            (0..settings.shards).map(|_| Store::new(settings.dialect, settings.work)).collect();
-        Self::of(Gateway::new(settings), shards)
+        let shards = (0..settings.shards)
+            .map(|_| ShardStore::new(settings.dialect, settings.work_limit))
+            .collect();
+        Self::from_parts(Gateway::new(settings), shards)
     }
 
     #[must_use]
-    pub fn of(gateway: Gateway, shards: Vec<Store>) -> Self {
+    pub fn from_parts(gateway: Gateway, shards: Vec<ShardStore>) -> Self {
         Self { gateway, shards, waiting: Vec::new(), work: 0 }
     }
 
     /// Installs a progress and cancellation callback on all nodes.
-    pub fn watch(&mut self, watch: Watch) {
-        self.gateway.settings.watch = watch;
-        self.shards.iter_mut().for_each(|store| store.watch = watch);
+    pub fn watch(&mut self, watch: BudgetRef) {
+        self.gateway.settings.budget = watch;
+        self.shards.iter_mut().for_each(|store| store.budget = watch);
     }
 
     /// Forces row-at-a-time execution, for differential tests of the vectorized executor.
-    pub fn by_rows(&mut self) {
-        self.shards.iter_mut().for_each(|store| store.by_rows = true);
+    pub fn disable_vectorization(&mut self) {
+        self.shards.iter_mut().for_each(|store| store.row_at_a_time = true);
     }
 
     #[must_use]
@@ -59,7 +60,7 @@ impl Cluster {
     }
 
     /// Runs a script, stopping at the first error.
-    pub fn run(&mut self, text: &str) -> Outcome<Vec<Reply>> {
+    pub fn run(&mut self, text: &str) -> SqlResult<Vec<Reply>> {
         let statements = parse(text, self.gateway.settings.dialect)?;
         let mut replies = Vec::with_capacity(statements.len());
         for (statement, _) in &statements {
@@ -69,35 +70,35 @@ impl Cluster {
     }
 
     /// Runs a statement in session 0. Fails instead of blocking.
-    pub fn statement(&mut self, statement: &Statement) -> Outcome<Reply> {
+    pub fn statement(&mut self, statement: &Statement) -> SqlResult<Reply> {
         match self.start(0, statement) {
             Progress::Done(reply) => reply,
-            Progress::Waits => {
+            Progress::Blocked => {
                 self.cancel(0);
-                Err(Problem::new("this would wait for another session"))
+                Err(SqlError::new("this would wait for another session"))
             }
         }
     }
 
     /// Starts a statement. The session must not be blocked.
     pub fn start(&mut self, session: u32, statement: &Statement) -> Progress {
-        match Job::of(&mut self.gateway, session, statement) {
-            Ok(job) => self.go(session, job),
-            Err(problem) => Progress::Done(Err(problem)),
+        match StatementJob::for_session(&mut self.gateway, session, statement) {
+            Ok(job) => self.drive(session, job),
+            Err(error) => Progress::Done(Err(error)),
         }
     }
 
     /// Retries blocked statements in order and returns the session and result of the first to
     /// finish.
-    pub fn go_on(&mut self) -> Option<(u32, Outcome<Reply>)> {
+    pub fn resume_next(&mut self) -> Option<(u32, SqlResult<Reply>)> {
         for at in 0..self.waiting.len() {
             let (session, job) = self.waiting.remove(at);
-            match self.go(session, job) {
+            match self.drive(session, job) {
                 Progress::Done(reply) => return Some((session, reply)),
                 // `drive` requeued the statement at the back; restore its position.
-                Progress::Waits => {
-                    if let Some(own) = self.waiting.pop() {
-                        self.waiting.insert(at, own);
+                Progress::Blocked => {
+                    if let Some(entry) = self.waiting.pop() {
+                        self.waiting.insert(at, entry);
                     }
                 }
             }
@@ -106,48 +107,50 @@ impl Cluster {
     }
 
     #[must_use]
-    pub fn waits(&self, session: u32) -> bool {
+    pub fn is_blocked(&self, session: u32) -> bool {
         self.waiting.iter().any(|(other, _)| *other == session)
     }
 
     /// Cancels the session's blocked statement.
     pub fn cancel(&mut self, session: u32) {
         if let Some(at) = self.waiting.iter().position(|(other, _)| *other == session) {
-            self.waiting.remove(at).1.give_up(&mut self.gateway);
+            self.waiting.remove(at).1.abort(&mut self.gateway);
         }
     }
 
     /// Cancels any blocked statement, then rolls the session's transaction back or marks it failed.
-    pub fn spoil(&mut self, session: u32, ends: bool) {
+    pub fn fail_transaction(&mut self, session: u32, roll_back: bool) {
         self.cancel(session);
-        if ends {
-            self.gateway.transactions.end(session);
+        if roll_back {
+            self.gateway.transactions.abort_session(session);
         } else {
-            self.gateway.transactions.spoil(session);
+            self.gateway.transactions.fail_session(session);
         }
     }
 
-    fn go(&mut self, session: u32, mut job: Job) -> Progress {
-        let mut answers = Vec::new();
+    fn drive(&mut self, session: u32, mut job: StatementJob) -> Progress {
+        let mut responses = Vec::new();
         loop {
-            let requests = match job.turn(&mut self.gateway, answers) {
-                Ok(Turn::Ask(requests)) => requests,
-                Ok(Turn::Done(reply)) => return Progress::Done(Ok(reply)),
-                Ok(Turn::Wait) => {
+            let requests = match job.step(&mut self.gateway, responses) {
+                Ok(JobStep::Send(requests)) => requests,
+                Ok(JobStep::Done(reply)) => return Progress::Done(Ok(reply)),
+                Ok(JobStep::Wait) => {
                     self.waiting.push((session, job));
-                    return Progress::Waits;
+                    return Progress::Blocked;
                 }
-                Err(problem) => return Progress::Done(Err(problem)),
+                Err(error) => return Progress::Done(Err(error)),
             };
-            answers = requests
+            responses = requests
                 .iter()
                 .map(|(shard, request)| match self.shards.get_mut(*shard) {
                     Some(store) => {
-                        let (answer, work) = store.measured(request);
+                        let (response, work) = store.handle_metered(request);
                         self.work += work;
-                        answer
+                        response
                     }
-                    None => Answer::Failed(Problem::new(format!("there is no shard {shard}"))),
+                    None => {
+                        ShardResponse::Failed(SqlError::new(format!("there is no shard {shard}")))
+                    }
                 })
                 .collect();
         }

@@ -5,11 +5,11 @@
 //! identifier, and any session may finish it.
 
 use super::Gateway;
-use super::define::done;
-use super::job::{Own, State};
+use super::ddl::command_complete;
+use super::job::{JobState, StatementTxn};
 use super::reply::Reply;
-use crate::problem::{Outcome, Problem};
-use crate::shard::Request;
+use crate::error::{SqlError, SqlResult};
+use crate::shard::ShardRequest;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -17,86 +17,94 @@ use alloc::vec::Vec;
 
 impl Gateway {
     /// Starts the prepare phase. A transaction without writes commits immediately.
-    pub(super) fn prepare(&mut self, number: u64, reply: Reply) -> Outcome<State> {
-        self.transactions.serial.check(number)?;
-        let requests = self.prepares(number);
+    pub(super) fn begin_commit(&mut self, txn_id: u64, reply: Reply) -> SqlResult<JobState> {
+        self.transactions.ssi.check(txn_id)?;
+        let requests = self.prepare_requests(txn_id);
         if requests.is_empty() {
-            self.transactions.close(number);
-            return Ok(State::Done(reply));
+            self.transactions.commit_read_only(txn_id);
+            return Ok(JobState::Done(reply));
         }
-        Ok(State::Tell(requests, State::Decide(reply).into()))
+        Ok(JobState::Send(requests, JobState::Decide(reply).into()))
     }
 
-    pub(super) fn prepares(&self, number: u64) -> Vec<(usize, Request)> {
-        let Some(own) = self.transactions.open.get(&number) else { return Vec::new() };
-        let request = |shard: usize| (shard, Request::Prepare(number, own.changes[shard].clone()));
-        own.shards().into_iter().map(request).collect()
+    pub(super) fn prepare_requests(&self, txn_id: u64) -> Vec<(usize, ShardRequest)> {
+        let Some(txn) = self.transactions.open.get(&txn_id) else { return Vec::new() };
+        let request =
+            |shard: usize| (shard, ShardRequest::Prepare(txn_id, txn.write_ids[shard].clone()));
+        txn.participants().into_iter().map(request).collect()
     }
 
     /// Completes PREPARE TRANSACTION: the transaction leaves its session and can no longer fail.
-    pub(super) fn detach(&mut self, name: String) -> Outcome<State> {
-        let (number, all) = (self.current.unwrap_or_default(), &mut self.transactions);
-        if all.open.values().any(|it| it.name.as_ref() == Some(&name)) {
-            return Err(Problem::new(format!(
+    pub(super) fn detach_prepared(&mut self, name: String) -> SqlResult<JobState> {
+        let (txn_id, transactions) = (self.current_txn.unwrap_or_default(), &mut self.transactions);
+        if transactions.open.values().any(|it| it.name.as_ref() == Some(&name)) {
+            return Err(SqlError::new(format!(
                 "transaction identifier \"{name}\" is already in use"
             )));
         }
-        all.serial.prepare(number)?;
-        all.sessions.retain(|_, own| *own != number);
-        if let Some(own) = all.open.get_mut(&number) {
-            (own.name, own.snapshot) = (Some(name), None);
+        transactions.ssi.prepare(txn_id)?;
+        transactions.sessions.retain(|_, txn| *txn != txn_id);
+        if let Some(txn) = transactions.open.get_mut(&txn_id) {
+            (txn.name, txn.snapshot) = (Some(name), None);
         }
-        Ok(done("PREPARE TRANSACTION"))
+        Ok(command_complete("PREPARE TRANSACTION"))
     }
 
     /// Starts COMMIT PREPARED or ROLLBACK PREPARED. The decision is final and must reach every
     /// participant.
-    pub(super) fn finish(&mut self, name: &str, commits: bool) -> Outcome<(State, Option<Own>)> {
+    pub(super) fn finish_prepared(
+        &mut self,
+        name: &str,
+        commits: bool,
+    ) -> SqlResult<(JobState, Option<StatementTxn>)> {
         let mut open = self.transactions.open.iter_mut();
-        let found = open.find(|(_, it)| it.name.as_deref() == Some(name) && !it.is_ending);
-        let Some((&number, own)) = found else {
-            return Err(Problem::new(format!(
+        let found = open.find(|(_, it)| it.name.as_deref() == Some(name) && !it.is_finishing);
+        let Some((&txn_id, txn)) = found else {
+            return Err(SqlError::new(format!(
                 "prepared transaction with identifier \"{name}\" does not exist"
             )));
         };
-        own.is_ending = true;
+        txn.is_finishing = true;
         let state = if commits {
-            State::Decide(Reply { done: "COMMIT PREPARED".into(), ..Reply::default() })
+            JobState::Decide(Reply { command_tag: "COMMIT PREPARED".into(), ..Reply::default() })
         } else {
             // A shard discards the write intents that a prepare request does not list.
-            let request = |shard| (shard, Request::Prepare(number, Vec::new()));
-            State::Tell(own.shards().into_iter().map(request).collect(), State::Undone.into())
+            let request = |shard| (shard, ShardRequest::Prepare(txn_id, Vec::new()));
+            JobState::Send(
+                txn.participants().into_iter().map(request).collect(),
+                JobState::RolledBack.into(),
+            )
         };
-        Ok((state, Some(Own { number, alone: true })))
+        Ok((state, Some(StatementTxn { txn_id, autocommit: true })))
     }
 
     /// Records the commit decision and returns the second-phase requests.
-    pub(super) fn decide(&mut self) -> Outcome<Vec<(usize, Request)>> {
-        let Some(number) = self.current else { return Ok(Vec::new()) };
-        self.transactions.serial.check(number)?;
-        let own = self.transactions.open.get(&number);
-        let shards = own.map(super::transaction::Transaction::shards).unwrap_or_default();
-        Ok(self.transactions.decide(number, &shards))
+    pub(super) fn decide_commit(&mut self) -> SqlResult<Vec<(usize, ShardRequest)>> {
+        let Some(txn_id) = self.current_txn else { return Ok(Vec::new()) };
+        self.transactions.ssi.check(txn_id)?;
+        let txn = self.transactions.open.get(&txn_id);
+        let shards = txn.map(super::transaction::Transaction::participants).unwrap_or_default();
+        Ok(self.transactions.decide_commit(txn_id, &shards))
     }
 
     /// Makes the commit visible and releases its locks, once all participants have acknowledged.
-    pub(super) fn settle(&mut self) {
-        let Some(number) = self.current.take() else { return };
-        for (_, table, more, queued) in self.transactions.settle(number) {
-            self.enqueue(queued);
-            let sizes = self.sizes.entry(table).or_insert_with(|| vec![0; more.len()]);
-            for (size, more) in sizes.iter_mut().zip(more) {
-                *size = size.saturating_add_signed(more);
+    pub(super) fn finish_commit(&mut self) {
+        let Some(txn_id) = self.current_txn.take() else { return };
+        for (_, table, delta, queued) in self.transactions.finish_commit(txn_id) {
+            self.enqueue_index_deltas(queued);
+            let sizes = self.sizes.entry(table).or_insert_with(|| vec![0; delta.len()]);
+            for (size, delta) in sizes.iter_mut().zip(delta) {
+                *size = size.saturating_add_signed(delta);
             }
         }
     }
 
     /// Aborts an autocommit transaction, or fails an explicit one back to its last savepoint.
-    pub(super) fn give_up(&mut self, own: Own) {
-        if own.alone {
-            self.transactions.abort(own.number);
+    pub(super) fn fail_statement(&mut self, txn: StatementTxn) {
+        if txn.autocommit {
+            self.transactions.abort(txn.txn_id);
         } else {
-            self.transactions.fail(own.number);
+            self.transactions.fail(txn.txn_id);
         }
     }
 }

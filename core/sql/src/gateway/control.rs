@@ -1,32 +1,33 @@
 //! Transaction control statements, and planning of `SELECT ... FOR UPDATE` and `FOR SHARE`.
 
 use super::Gateway;
-use super::change::Then;
-use super::define::done;
-use super::hold::Target;
-use super::job::{Own, State};
-use super::transaction::FAILED;
+use super::ddl::command_complete;
+use super::dml::Continuation;
+use super::job::{JobState, StatementTxn};
+use super::row_locks::RowLockTarget;
+use super::transaction::TXN_ABORTED_MESSAGE;
 use crate::bind::Binder;
+use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::{
-    self, Busy, Expr, ExprKind, Item, Locking, Name, Part, Query, SourceKind, Strength,
+    self, Expr, ExprKind, Ident, LockStrength, LockWaitPolicy, LockingClause, Query, QueryTerm,
+    SelectItem, TableRefKind,
 };
-use crate::parse::statement::{Control, Statement};
-use crate::problem::{Outcome, Problem};
+use crate::parse::statement::{Statement, TransactionControl};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug)]
-pub(super) struct Lock {
-    pub(super) targets: Vec<Target>,
-    pub(super) busy: Busy,
+pub(super) struct LockingSelect {
+    pub(super) targets: Vec<RowLockTarget>,
+    pub(super) wait_policy: LockWaitPolicy,
     /// Output column names, without the appended row IDs.
     pub(super) names: Vec<String>,
     /// OFFSET and LIMIT count only rows that were locked.
-    pub(super) skip: u64,
-    pub(super) most: Option<u64>,
+    pub(super) offset: u64,
+    pub(super) limit: Option<u64>,
     /// Set when the query has no ORDER BY.
-    pub(super) sorts: bool,
+    pub(super) sort_by_row_id: bool,
 }
 
 impl Gateway {
@@ -35,187 +36,223 @@ impl Gateway {
     pub(super) fn control(
         &mut self,
         session: u32,
-        control: &Control,
-    ) -> Outcome<(State, Option<Own>)> {
+        control: &TransactionControl,
+    ) -> SqlResult<(JobState, Option<StatementTxn>)> {
         let shards = self.settings.shards;
         let open = self.transactions.sessions.get(&session).copied();
-        let own = open.and_then(|number| self.transactions.open.get_mut(&number));
-        let failed = own.as_ref().is_some_and(|own| own.failed);
-        let ends = matches!(
+        let txn = open.and_then(|txn_id| self.transactions.open.get_mut(&txn_id));
+        let failed = txn.as_ref().is_some_and(|txn| txn.failed);
+        let allowed_after_failure = matches!(
             control,
-            Control::Commit | Control::Rollback | Control::Back(_) | Control::Prepare(_)
+            TransactionControl::Commit
+                | TransactionControl::Rollback
+                | TransactionControl::RollbackTo(_)
+                | TransactionControl::Prepare(_)
         );
-        if failed && !ends {
-            return Err(Problem::new(FAILED));
+        if failed && !allowed_after_failure {
+            return Err(SqlError::new(TXN_ABORTED_MESSAGE));
         }
         let state = match (control, open) {
-            (Control::Begin(modes), None) => {
-                let number = self.transactions.begin(*modes, shards);
-                self.transactions.sessions.insert(session, number);
-                done("BEGIN")
+            (TransactionControl::Begin(modes), None) => {
+                let txn_id = self.transactions.begin(*modes, shards);
+                self.transactions.sessions.insert(session, txn_id);
+                command_complete("BEGIN")
             }
             // PostgreSQL only warns in these two cases.
-            (Control::Begin(_), Some(_)) => done("BEGIN"),
-            (Control::Set(_), None) => done("SET"),
-            (Control::Set(modes), Some(_)) => {
-                if let Some(own) = own {
+            (TransactionControl::Begin(_), Some(_)) => command_complete("BEGIN"),
+            (TransactionControl::Set(_), None) => command_complete("SET"),
+            (TransactionControl::Set(modes), Some(_)) => {
+                if let Some(txn) = txn {
                     let writes =
-                        modes.read_only == Some(false) && own.modes.read_only == Some(true);
-                    let early = [
+                        modes.read_only == Some(false) && txn.modes.read_only == Some(true);
+                    let restricted_modes = [
                         (modes.level.is_some(), "ISOLATION LEVEL"),
                         (modes.deferrable.is_some(), "DEFERRABLE"),
                         (writes, "READ WRITE"),
                     ];
-                    if let Some((_, what)) = early.iter().find(|it| it.0 && own.snapshot.is_some())
+                    if let Some((_, keyword)) =
+                        restricted_modes.iter().find(|it| it.0 && txn.snapshot.is_some())
                     {
-                        own.failed = true;
+                        txn.failed = true;
                         let message =
-                            format!("SET TRANSACTION {what} must be called before any query");
-                        return Err(Problem::new(message));
+                            format!("SET TRANSACTION {keyword} must be called before any query");
+                        return Err(SqlError::new(message));
                     }
-                    own.modes.deferrable = modes.deferrable.or(own.modes.deferrable);
-                    own.modes.level = modes.level.or(own.modes.level);
-                    own.modes.read_only = modes.read_only.or(own.modes.read_only);
+                    txn.modes.deferrable = modes.deferrable.or(txn.modes.deferrable);
+                    txn.modes.level = modes.level.or(txn.modes.level);
+                    txn.modes.read_only = modes.read_only.or(txn.modes.read_only);
                 }
-                done("SET")
+                command_complete("SET")
             }
-            (Control::Commit, Some(number)) if !failed => {
-                let own = Own { number, alone: true };
-                return Ok((done("COMMIT"), Some(own)));
+            (TransactionControl::Commit, Some(txn_id)) if !failed => {
+                let txn = StatementTxn { txn_id, autocommit: true };
+                return Ok((command_complete("COMMIT"), Some(txn)));
             }
-            (Control::Prepare(name), Some(number)) if !failed => {
-                let state = State::Tell(self.prepares(number), State::Detach(name.clone()).into());
-                return Ok((state, Some(Own { number, alone: true })));
+            (TransactionControl::Prepare(name), Some(txn_id)) if !failed => {
+                let state = JobState::Send(
+                    self.prepare_requests(txn_id),
+                    JobState::Detach(name.clone()).into(),
+                );
+                return Ok((state, Some(StatementTxn { txn_id, autocommit: true })));
             }
-            (Control::Finish(name, commits), None) => return self.finish(name, *commits),
-            (Control::Finish(..), Some(number)) => {
-                self.transactions.fail(number);
-                return Err(Problem::new("this cannot run inside a transaction block"));
+            (TransactionControl::FinishPrepared(name, commits), None) => {
+                return self.finish_prepared(name, *commits);
             }
-            (Control::Commit, None) => done("COMMIT"),
-            (Control::Commit | Control::Rollback | Control::Prepare(_), Some(number)) => {
-                self.transactions.abort(number);
-                done("ROLLBACK")
+            (TransactionControl::FinishPrepared(..), Some(txn_id)) => {
+                self.transactions.fail(txn_id);
+                return Err(SqlError::new("this cannot run inside a transaction block"));
             }
-            (Control::Rollback | Control::Prepare(_), None) => done("ROLLBACK"),
-            (Control::Mark(_), None) => return Err(outside("SAVEPOINT")),
-            (Control::Release(_), None) => return Err(outside("RELEASE SAVEPOINT")),
-            (Control::Back(_), None) => return Err(outside("ROLLBACK TO SAVEPOINT")),
-            (Control::Mark(name), Some(number)) => {
-                self.transactions.mark(number, &name.text);
-                done("SAVEPOINT")
+            (TransactionControl::Commit, None) => command_complete("COMMIT"),
+            (
+                TransactionControl::Commit
+                | TransactionControl::Rollback
+                | TransactionControl::Prepare(_),
+                Some(txn_id),
+            ) => {
+                self.transactions.abort(txn_id);
+                command_complete("ROLLBACK")
             }
-            (Control::Release(name), Some(number)) => {
-                self.transactions.point(number, &name.text, false)?;
-                done("RELEASE")
+            (TransactionControl::Rollback | TransactionControl::Prepare(_), None) => {
+                command_complete("ROLLBACK")
             }
-            (Control::Back(name), Some(number)) => {
-                self.transactions.point(number, &name.text, true)?;
-                done("ROLLBACK")
+            (TransactionControl::Savepoint(_), None) => {
+                return Err(no_transaction_error("SAVEPOINT"));
+            }
+            (TransactionControl::Release(_), None) => {
+                return Err(no_transaction_error("RELEASE SAVEPOINT"));
+            }
+            (TransactionControl::RollbackTo(_), None) => {
+                return Err(no_transaction_error("ROLLBACK TO SAVEPOINT"));
+            }
+            (TransactionControl::Savepoint(name), Some(txn_id)) => {
+                self.transactions.create_savepoint(txn_id, &name.text);
+                command_complete("SAVEPOINT")
+            }
+            (TransactionControl::Release(name), Some(txn_id)) => {
+                self.transactions.unwind_savepoint(txn_id, &name.text, false)?;
+                command_complete("RELEASE")
+            }
+            (TransactionControl::RollbackTo(name), Some(txn_id)) => {
+                self.transactions.unwind_savepoint(txn_id, &name.text, true)?;
+                command_complete("ROLLBACK")
             }
         };
         Ok((state, None))
     }
 
     /// Rejects any statement in a failed transaction, and writes in a read-only one.
-    pub(super) fn forbidden(&self, number: u64, statement: &Statement) -> Outcome<()> {
-        let Some(own) = self.transactions.open.get(&number) else { return Ok(()) };
-        if own.failed {
-            return Err(Problem::new(FAILED));
+    pub(super) fn check_allowed(&self, txn_id: u64, statement: &Statement) -> SqlResult<()> {
+        let Some(txn) = self.transactions.open.get(&txn_id) else { return Ok(()) };
+        if txn.failed {
+            return Err(SqlError::new(TXN_ABORTED_MESSAGE));
         }
-        let verb = match statement {
+        let command = match statement {
             Statement::Insert(_) => "INSERT",
             Statement::Update(_) => "UPDATE",
             Statement::Delete(_) => "DELETE",
             Statement::Query(query) if !query.locks.is_empty() => "SELECT FOR UPDATE",
             _ => return Ok(()),
         };
-        if own.modes.read_only == Some(true) {
-            let message = format!("cannot execute {verb} in a read-only transaction");
-            return Err(Problem::new(message));
+        if txn.modes.read_only == Some(true) {
+            let message = format!("cannot execute {command} in a read-only transaction");
+            return Err(SqlError::new(message));
         }
         Ok(())
     }
 
     /// Appends the row IDs of the locked tables to the select list, and defers OFFSET and LIMIT
     /// until after locking.
-    pub(super) fn locking(&mut self, query: &Query) -> Outcome<State> {
+    pub(super) fn plan_locking_select(&mut self, query: &Query) -> SqlResult<JobState> {
         let Some(first) = query.locks.first() else { return self.query(query, None) };
-        let Part::Select(select) = &query.first else {
-            return Err(Problem::at(first.span, "only rows of tables can be locked"));
+        let QueryTerm::Select(select) = &query.first else {
+            return Err(SqlError::at(first.span, "only rows of tables can be locked"));
         };
-        let groups = !select.group.is_empty() || select.having.is_some() || select.distinct;
-        if groups || !select.first_of.is_empty() || !query.rest.is_empty() {
+        let groups = !select.group_by.is_empty() || select.having.is_some() || select.distinct;
+        if groups || !select.distinct_on.is_empty() || !query.rest.is_empty() {
             let message = "rows cannot be locked that are grouped, DISTINCT or of several queries";
-            return Err(Problem::at(first.span, message));
+            return Err(SqlError::at(first.span, message));
         }
-        let (mut select, mut targets, mut busy) = (select.clone(), Vec::new(), Busy::Wait);
+        let (mut select, mut targets, mut wait_policy) =
+            (select.clone(), Vec::new(), LockWaitPolicy::Wait);
         let tables = sources(&select.from).into_iter().filter_map(|source| {
-            let SourceKind::Named(table) = &source.kind else { return None };
-            let named = query.with.iter().any(|with| with.name.text == table.text);
-            let known = self.catalog.tables.get(&table.text).filter(|_| !named)?;
-            Some((source.alias.clone().unwrap_or_else(|| table.clone()), known.name.clone()))
+            let TableRefKind::Named(table) = &source.kind else { return None };
+            let is_cte = query.with.iter().any(|with| with.name.text == table.text);
+            let definition = self.catalog.tables.get(&table.text).filter(|_| !is_cte)?;
+            Some((source.alias.clone().unwrap_or_else(|| table.clone()), definition.name.clone()))
         });
-        let tables: Vec<(Name, String)> = tables.collect();
+        let tables: Vec<(Ident, String)> = tables.collect();
         for lock in &query.locks {
             if let Some(name) =
-                lock.of.iter().find(|of| !tables.iter().any(|it| it.0.text == of.text))
+                lock.tables.iter().find(|of| !tables.iter().any(|it| it.0.text == of.text))
             {
                 let message = format!("there is no table {} in this query", name.text);
-                return Err(Problem::at(name.span, message));
+                return Err(SqlError::at(name.span, message));
             }
-            if lock.busy != Busy::Wait {
-                busy = lock.busy;
+            if lock.wait_policy != LockWaitPolicy::Wait {
+                wait_policy = lock.wait_policy;
             }
         }
-        let mut numbers = Vec::new();
+        let mut row_id_items = Vec::new();
         for (name, table) in &tables {
-            let Some(strength) = strength(&query.locks, name) else { continue };
-            let column = Name { text: "rowid".into(), span: name.span };
+            let Some(strength) = lock_strength(&query.locks, name) else { continue };
+            let column = Ident { text: "rowid".into(), span: name.span };
             let kind = ExprKind::Column(Some(name.clone()), column);
-            numbers.push(Item::Expr(Expr { kind, span: name.span, height: 1 }, None));
-            targets.push(Target { table: table.as_str().into(), at: 0, strength });
+            row_id_items.push(SelectItem::Expr(Expr { kind, span: name.span, height: 1 }, None));
+            targets.push(RowLockTarget {
+                table: table.as_str().into(),
+                row_id_position: 0,
+                strength,
+            });
         }
-        select.items.append(&mut numbers);
+        select.items.append(&mut row_id_items);
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
-        let most = binder.amount(query.limit.as_ref())?;
-        let skip = binder.amount(query.offset.as_ref())?.unwrap_or(0);
-        let whole = Query {
-            first: Part::Select(select),
+        let limit = binder.eval_row_count(query.limit.as_ref())?;
+        let offset = binder.eval_row_count(query.offset.as_ref())?.unwrap_or(0);
+        let unlimited = Query {
+            first: QueryTerm::Select(select),
             limit: None,
             offset: None,
             locks: Vec::new(),
             ..query.clone()
         };
-        let mut bound = binder.bind(&whole)?;
-        let shown = bound.names.len() - targets.len();
-        bound.names.truncate(shown);
-        targets.iter_mut().zip(shown..).for_each(|(target, at)| target.at = at);
-        let read = self.read(bound.plan, &binder.columns, false)?;
-        let lock =
-            Lock { targets, busy, names: bound.names, skip, most, sorts: query.order.is_empty() };
-        Ok(State::Read(read.into(), Then::Lock(lock.into())))
+        let mut bound = binder.bind(&unlimited)?;
+        let output_width = bound.names.len() - targets.len();
+        bound.names.truncate(output_width);
+        targets.iter_mut().zip(output_width..).for_each(|(target, at)| target.row_id_position = at);
+        let read = self.plan_read(bound.plan, &binder.columns, false)?;
+        let lock = LockingSelect {
+            targets,
+            wait_policy,
+            names: bound.names,
+            offset,
+            limit,
+            sort_by_row_id: query.order_by.is_empty(),
+        };
+        Ok(JobState::Read(read.into(), Continuation::LockingSelect(lock.into())))
     }
 }
 
-fn outside(what: &str) -> Problem {
-    Problem::new(format!("{what} can only be used in transaction blocks"))
+fn no_transaction_error(keyword: &str) -> SqlError {
+    SqlError::new(format!("{keyword} can only be used in transaction blocks"))
 }
 
 /// Returns the strongest lock that any locking clause requests on a table.
-fn strength(locks: &[Locking], name: &Name) -> Option<Strength> {
-    let meant =
-        |lock: &&Locking| lock.of.is_empty() || lock.of.iter().any(|of| of.text == name.text);
-    locks.iter().filter(meant).map(|lock| lock.strength).max()
+fn lock_strength(locks: &[LockingClause], name: &Ident) -> Option<LockStrength> {
+    let applies = |lock: &&LockingClause| {
+        lock.tables.is_empty() || lock.tables.iter().any(|of| of.text == name.text)
+    };
+    locks.iter().filter(applies).map(|lock| lock.strength).max()
 }
 
 /// Flattens a FROM clause, including nested joins.
-fn sources(from: &[ast::From]) -> Vec<&ast::Source> {
+fn sources(from: &[ast::TableWithJoins]) -> Vec<&ast::TableRef> {
     let mut all = Vec::new();
     for from in from {
         for source in core::iter::once(&from.first).chain(from.joins.iter().map(|it| &it.source)) {
             match &source.kind {
-                SourceKind::Joined(inner) => all.extend(sources(core::slice::from_ref(inner))),
+                TableRefKind::NestedJoin(inner) => {
+                    all.extend(sources(core::slice::from_ref(inner)))
+                }
                 _ => all.push(source),
             }
         }

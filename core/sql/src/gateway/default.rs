@@ -1,21 +1,25 @@
 //! Replaces the DEFAULT keyword with the column's default value before binding.
 
 use crate::catalog::Table;
-use crate::parse::ast::{Expr, ExprKind, Part, Query};
+use crate::parse::ast::{Expr, ExprKind, Query, QueryTerm};
 use alloc::borrow::Cow;
 
-pub(super) fn value<'e>(expr: &'e Expr, table: &Table, at: usize) -> Cow<'e, Expr> {
+pub(super) fn expand_expr<'e>(expr: &'e Expr, table: &Table, position: usize) -> Cow<'e, Expr> {
     if !matches!(expr.kind, ExprKind::Default) {
         return Cow::Borrowed(expr);
     }
-    let kind = ExprKind::Literal(table.columns[at].default.clone());
+    let kind = ExprKind::Literal(table.columns[position].default.clone());
     Cow::Owned(Expr { kind, ..*expr })
 }
 
 /// Expands DEFAULT in the VALUES list of an INSERT into the columns at `positions`.
-pub(super) fn rows<'q>(query: &'q Query, table: &Table, places: &[usize]) -> Cow<'q, Query> {
+pub(super) fn expand_values<'q>(
+    query: &'q Query,
+    table: &Table,
+    positions: &[usize],
+) -> Cow<'q, Query> {
     let is_default = |it: &Expr| matches!(it.kind, ExprKind::Default);
-    let (Part::Values(rows, span), true) = (&query.first, query.rest.is_empty()) else {
+    let (QueryTerm::Values(rows, span), true) = (&query.first, query.rest.is_empty()) else {
         return Cow::Borrowed(query);
     };
     if !rows.iter().flatten().any(is_default) {
@@ -23,9 +27,9 @@ pub(super) fn rows<'q>(query: &'q Query, table: &Table, places: &[usize]) -> Cow
     }
     let mut rows = rows.clone();
     for row in &mut rows {
-        for (expr, at) in row.iter_mut().zip(places) {
-            *expr = value(expr, table, *at).into_owned();
+        for (expr, position) in row.iter_mut().zip(positions) {
+            *expr = expand_expr(expr, table, *position).into_owned();
         }
     }
-    Cow::Owned(Query { first: Part::Values(rows, *span), ..query.clone() })
+    Cow::Owned(Query { first: QueryTerm::Values(rows, *span), ..query.clone() })
 }

@@ -1,166 +1,176 @@
 //! Statement execution as a state machine without I/O: each step consumes shard responses and
 //! yields the next round of requests.
 
-use super::change::Then;
-use super::define::done;
-use super::foreign::Follow;
-use super::hold::{Held, Hold};
-use super::read::{Next, Read};
-use super::write::{Write, Wrote};
+use super::ddl::command_complete;
+use super::dml::Continuation;
+use super::foreign_keys::ForeignKeyAction;
+use super::read::{QueryExecution, QueryStep};
+use super::row_locks::{LockProgress, RowLocker};
+use super::write::{WriteExecution, WriteStep};
 use super::{Gateway, Reply, Traffic};
-use crate::parse::statement::{Modes, Statement};
-use crate::problem::{Outcome, Problem};
-use crate::shard::{Answer, Newest, Request};
-use crate::spread::Note;
+use crate::distributed_planner::ExplainNode;
+use crate::error::{SqlError, SqlResult};
+use crate::parse::statement::{Statement, TransactionModes};
+use crate::shard::{RecheckRows, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 /// A running statement.
 #[derive(Clone, Debug)]
-pub struct Job {
-    state: State,
+pub struct StatementJob {
+    state: JobState,
     traffic: Traffic,
     session: u32,
-    own: Option<Own>,
+    txn: Option<StatementTxn>,
     /// Rows to read at their latest version during a READ COMMITTED recheck.
-    newest: Newest,
+    recheck_rows: RecheckRows,
     /// Checks and cascades still to run.
-    follows: Vec<Follow>,
+    foreign_key_actions: Vec<ForeignKeyAction>,
     /// The row count that the running foreign key check requires, and its error.
-    wants: Option<(usize, Problem)>,
+    expected_rows: Option<(usize, SqlError)>,
     /// The statement's own reply, saved while foreign key actions run.
-    came: Option<Reply>,
+    pending_reply: Option<Reply>,
 }
 
 /// The transaction of a statement.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Own {
-    pub(super) number: u64,
+pub(super) struct StatementTxn {
+    pub(super) txn_id: u64,
     /// The transaction ends with this statement.
-    pub(super) alone: bool,
+    pub(super) autocommit: bool,
 }
 
 /// The action that a job needs from its driver.
 #[derive(Clone, Debug)]
-pub enum Turn {
+pub enum JobStep {
     /// Send each request to its shard, and pass the responses to `step` in the same order.
-    Ask(Vec<(usize, Request)>),
+    Send(Vec<(usize, ShardRequest)>),
     /// Blocked on another transaction. Call `step` without responses whenever a transaction ends.
     Wait,
     Done(Reply),
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum State {
-    Read(Box<Read>, Then),
-    Hold(Box<Hold>),
-    Write(Box<Write>),
+pub(super) enum JobState {
+    Read(Box<QueryExecution>, Continuation),
+    LockRows(Box<RowLocker>),
+    Write(Box<WriteExecution>),
     /// DDL waiting until no transaction is open.
-    Alone(Box<Statement>),
+    AwaitIdle(Box<Statement>),
     /// All participants have prepared; the commit decision is next.
     Decide(Reply),
     /// All participants have prepared for PREPARE TRANSACTION with this identifier.
     Detach(String),
     /// All participants have acknowledged ROLLBACK PREPARED.
-    Undone,
+    RolledBack,
     /// All participants have acknowledged the commit.
-    Settle(Reply),
+    Committed(Reply),
     /// Send the requests, and enter the inner state once they are acknowledged.
-    Tell(Vec<(usize, Request)>, Box<Self>),
-    Told(Box<Self>),
+    Send(Vec<(usize, ShardRequest)>, Box<Self>),
+    AwaitAcks(Box<Self>),
     Done(Reply),
 }
 
-impl Job {
+impl StatementJob {
     /// Starts a statement in session 0.
-    pub fn new(gateway: &mut Gateway, statement: &Statement) -> Outcome<Self> {
-        Self::of(gateway, 0, statement)
+    pub fn new(gateway: &mut Gateway, statement: &Statement) -> SqlResult<Self> {
+        Self::for_session(gateway, 0, statement)
     }
 
-    pub fn of(gateway: &mut Gateway, session: u32, statement: &Statement) -> Outcome<Self> {
+    pub fn for_session(
+        gateway: &mut Gateway,
+        session: u32,
+        statement: &Statement,
+    ) -> SqlResult<Self> {
         gateway.session = session;
         let mut job = Self::begin(gateway, session, statement)?;
         job.traffic.scatters = gateway.scatters(&job.state);
         Ok(job)
     }
 
-    fn begin(gateway: &mut Gateway, session: u32, statement: &Statement) -> Outcome<Self> {
-        let job = |state, own| Self {
+    fn begin(gateway: &mut Gateway, session: u32, statement: &Statement) -> SqlResult<Self> {
+        let job = |state, txn| Self {
             session,
             state,
             traffic: Traffic::default(),
-            own,
-            newest: None,
-            follows: Vec::new(),
-            wants: None,
-            came: None,
+            txn,
+            recheck_rows: None,
+            foreign_key_actions: Vec::new(),
+            expected_rows: None,
+            pending_reply: None,
         };
-        if let Statement::Control(control) = statement {
-            let (state, own) = gateway.control(session, control)?;
-            return Ok(job(state, own));
+        if let Statement::Transaction(control) = statement {
+            let (state, txn) = gateway.control(session, control)?;
+            return Ok(job(state, txn));
         }
         let open = gateway.transactions.sessions.get(&session).copied();
-        if open.is_none() && gateway.transactions.is_idle() && !gateway.is_linked(statement) {
-            let state = gateway.begin(statement)?;
-            return Ok(job(gateway.allowed(state)?, None));
+        if open.is_none()
+            && gateway.transactions.is_idle()
+            && !gateway.involves_foreign_keys(statement)
+        {
+            let state = gateway.plan_statement(statement)?;
+            return Ok(job(gateway.check_scatter(state)?, None));
         }
-        let own = match open {
-            Some(number) => Own { number, alone: false },
-            None if defines(statement) => {
-                return Ok(job(State::Alone(Box::new(statement.clone())), None));
+        let txn = match open {
+            Some(txn_id) => StatementTxn { txn_id, autocommit: false },
+            None if is_ddl(statement) => {
+                return Ok(job(JobState::AwaitIdle(Box::new(statement.clone())), None));
             }
             None => {
-                let number = gateway.transactions.begin(Modes::default(), gateway.settings.shards);
-                Own { number, alone: true }
+                let txn_id = gateway
+                    .transactions
+                    .begin(TransactionModes::default(), gateway.settings.shards);
+                StatementTxn { txn_id, autocommit: true }
             }
         };
-        let begun = gateway.forbidden(own.number, statement).and_then(|()| {
-            if defines(statement) {
+        let begun = gateway.check_allowed(txn.txn_id, statement).and_then(|()| {
+            if is_ddl(statement) {
                 let message = "tables, views and indexes cannot change inside a transaction block";
-                return Err(Problem::new(message));
+                return Err(SqlError::new(message));
             }
-            gateway.transactions.look(own.number);
-            gateway.current = Some(own.number);
-            let mut begun = gateway.begin(statement).and_then(|it| gateway.allowed(it));
-            gateway.current = None;
-            if let Ok(State::Read(read, _)) = &mut begun {
-                let looks = core::mem::take(&mut read.looks);
-                gateway.transactions.serial.look(own.number, looks)?;
+            gateway.transactions.begin_statement(txn.txn_id);
+            gateway.current_txn = Some(txn.txn_id);
+            let mut begun =
+                gateway.plan_statement(statement).and_then(|it| gateway.check_scatter(it));
+            gateway.current_txn = None;
+            if let Ok(JobState::Read(read, _)) = &mut begun {
+                let predicate_locks = core::mem::take(&mut read.predicate_locks);
+                gateway.transactions.ssi.record_reads(txn.txn_id, predicate_locks)?;
             }
             begun
         });
         match begun {
-            Ok(state) => Ok(job(held(state), Some(own))),
-            Err(problem) => {
-                gateway.give_up(own);
-                Err(problem)
+            Ok(state) => Ok(job(with_row_locks(state), Some(txn))),
+            Err(error) => {
+                gateway.fail_statement(txn);
+                Err(error)
             }
         }
     }
 
     /// Cancels the statement, with the same effect on its transaction as an error.
-    pub fn give_up(&mut self, gateway: &mut Gateway) {
-        if let Some(own) = self.own.take() {
-            gateway.give_up(own);
+    pub fn abort(&mut self, gateway: &mut Gateway) {
+        if let Some(txn) = self.txn.take() {
+            gateway.fail_statement(txn);
         }
     }
 
     #[must_use]
     pub fn transaction(&self) -> Option<u64> {
-        self.own.map(|own| own.number)
+        self.txn.map(|txn| txn.txn_id)
     }
 
     /// Whether the transaction's outcome is decided. If so, the job must be driven to completion.
     #[must_use]
     pub fn is_decided(&self) -> bool {
-        matches!(&self.state, State::Told(then) if matches!(**then, State::Settle(_) | State::Undone))
+        matches!(&self.state, JobState::AwaitAcks(next) if matches!(**next, JobState::Committed(_) | JobState::RolledBack))
     }
 
     /// The EXPLAIN tree of the current read phase; populated only if the gateway keeps plans.
     #[must_use]
-    pub fn plan(&self) -> Option<&Note> {
-        if let State::Read(read, _) = &self.state { Some(read.plan()) } else { None }
+    pub fn plan(&self) -> Option<&ExplainNode> {
+        if let JobState::Read(read, _) = &self.state { Some(read.plan()) } else { None }
     }
 
     /// The plan stage of each request in the last round; empty for writes.
@@ -168,212 +178,229 @@ impl Job {
     pub fn stages(&self) -> Vec<usize> {
         match &self.state {
             // ON CONFLICT and RETURNING queries are not part of the displayed plan.
-            State::Read(_, Then::Write(_)) => Vec::new(),
-            State::Read(read, _) => read.stages(),
+            JobState::Read(_, Continuation::Write(_)) => Vec::new(),
+            JobState::Read(read, _) => read.stages(),
             _ => Vec::new(),
         }
     }
 
     /// Advances with the responses to the last round, which are empty on the first call.
-    pub fn turn(&mut self, gateway: &mut Gateway, answers: Vec<Answer>) -> Outcome<Turn> {
-        self.traffic.answered(&answers);
-        (gateway.current, gateway.session) = (self.transaction(), self.session);
-        let turn = self.go_on(gateway, answers);
-        gateway.current = None;
-        if turn.is_err() {
-            self.give_up(gateway);
+    pub fn step(
+        &mut self,
+        gateway: &mut Gateway,
+        responses: Vec<ShardResponse>,
+    ) -> SqlResult<JobStep> {
+        self.traffic.record_responses(&responses);
+        (gateway.current_txn, gateway.session) = (self.transaction(), self.session);
+        let step = self.advance(gateway, responses);
+        gateway.current_txn = None;
+        if step.is_err() {
+            self.abort(gateway);
         }
-        turn
+        step
     }
 
-    fn go_on(&mut self, gateway: &mut Gateway, mut answers: Vec<Answer>) -> Outcome<Turn> {
-        if gateway.current.is_some_and(|own| gateway.transactions.defers(own)) {
-            return Ok(Turn::Wait);
+    fn advance(
+        &mut self,
+        gateway: &mut Gateway,
+        mut responses: Vec<ShardResponse>,
+    ) -> SqlResult<JobStep> {
+        if gateway.current_txn.is_some_and(|txn| gateway.transactions.awaits_safe_snapshot(txn)) {
+            return Ok(JobStep::Wait);
         }
         loop {
-            let given = core::mem::take(&mut answers);
-            let state = core::mem::replace(&mut self.state, State::Done(Reply::default()));
+            let received = core::mem::take(&mut responses);
+            let state = core::mem::replace(&mut self.state, JobState::Done(Reply::default()));
             let requests = match state {
-                State::Read(mut read, then) => match read.next(given)? {
-                    Next::Ask(requests) => {
-                        self.state = State::Read(read, then);
+                JobState::Read(mut read, next) => match read.advance(received)? {
+                    QueryStep::Send(requests) => {
+                        self.state = JobState::Read(read, next);
                         requests
                     }
-                    Next::Rows(rows) => {
-                        self.newest = None;
-                        self.state = match then {
-                            Then::Tell(explain) => State::Done(
-                                read.explained(explain, Some((rows.len(), &self.traffic))),
+                    QueryStep::Rows(rows) => {
+                        self.recheck_rows = None;
+                        self.state = match next {
+                            Continuation::ExplainAnalyze(explain) => JobState::Done(
+                                read.explain_output(explain, Some((rows.len(), &self.traffic))),
                             ),
-                            then => gateway.go_on(then, rows)?,
+                            next => gateway.continue_with_rows(next, rows)?,
                         };
                         continue;
                     }
                 },
-                State::Hold(mut hold) => {
-                    match hold.go_on(gateway, gateway.current.unwrap_or_default())? {
-                        Held::Waits => {
-                            self.state = State::Hold(hold);
-                            return Ok(Turn::Wait);
+                JobState::LockRows(mut locker) => {
+                    match locker.acquire_locks(gateway, gateway.current_txn.unwrap_or_default())? {
+                        LockProgress::Blocked => {
+                            self.state = JobState::LockRows(locker);
+                            return Ok(JobStep::Wait);
                         }
-                        Held::Again(newest) => {
-                            self.newest = gateway.with_entries(newest);
-                            self.state = State::Read(hold.read(), Then::Hold(hold));
+                        LockProgress::Recheck(recheck_rows) => {
+                            self.recheck_rows = gateway.include_index_entries(recheck_rows);
+                            self.state = JobState::Read(
+                                locker.recheck_query(),
+                                Continuation::LockRows(locker),
+                            );
                         }
-                        Held::Done(rows) => {
-                            self.state = gateway.go_on(hold.then, rows)?;
+                        LockProgress::Done(rows) => {
+                            self.state = gateway.continue_with_rows(locker.continuation, rows)?;
                         }
                     }
                     continue;
                 }
-                State::Write(mut write) => match write.next(gateway, given)? {
-                    Wrote::Ask(requests) => {
-                        self.state = State::Write(write);
+                JobState::Write(mut write) => match write.advance(gateway, received)? {
+                    WriteStep::Send(requests) => {
+                        self.state = JobState::Write(write);
                         requests
                     }
-                    Wrote::Wait => {
-                        self.state = State::Write(write);
-                        return Ok(Turn::Wait);
+                    WriteStep::Wait => {
+                        self.state = JobState::Write(write);
+                        return Ok(JobStep::Wait);
                     }
-                    Wrote::Read(read) => {
-                        self.state = State::Read(read, Then::Write(write));
+                    WriteStep::Read(read) => {
+                        self.state = JobState::Read(read, Continuation::Write(write));
                         continue;
                     }
-                    Wrote::Done => {
-                        self.follows.append(&mut write.follows);
-                        self.state = State::Done(write.reply());
+                    WriteStep::Done => {
+                        self.foreign_key_actions.append(&mut write.foreign_key_actions);
+                        self.state = JobState::Done(write.reply());
                         continue;
                     }
                 },
-                State::Alone(statement) => {
+                JobState::AwaitIdle(statement) => {
                     if !gateway.transactions.is_idle() {
-                        self.state = State::Alone(statement);
-                        return Ok(Turn::Wait);
+                        self.state = JobState::AwaitIdle(statement);
+                        return Ok(JobStep::Wait);
                     }
-                    self.state = gateway.begin(&statement)?;
+                    self.state = gateway.plan_statement(&statement)?;
                     continue;
                 }
-                State::Tell(requests, then) => {
-                    self.state = State::Told(then);
+                JobState::Send(requests, next) => {
+                    self.state = JobState::AwaitAcks(next);
                     requests
                 }
                 // Ignore errors: a shard that has already discarded the transaction rejects the
                 // request.
-                State::Told(then) if matches!(*then, State::Undone) => {
-                    self.state = *then;
+                JobState::AwaitAcks(next) if matches!(*next, JobState::RolledBack) => {
+                    self.state = *next;
                     continue;
                 }
-                State::Undone => {
-                    self.give_up(gateway);
-                    self.state = done("ROLLBACK PREPARED");
+                JobState::RolledBack => {
+                    self.abort(gateway);
+                    self.state = command_complete("ROLLBACK PREPARED");
                     continue;
                 }
-                State::Detach(name) => {
-                    self.state = gateway.detach(name)?;
-                    self.own = None;
+                JobState::Detach(name) => {
+                    self.state = gateway.detach_prepared(name)?;
+                    self.txn = None;
                     continue;
                 }
-                State::Told(then) => {
-                    for answer in given {
-                        if let Answer::Failed(problem) = answer {
-                            return Err(problem);
+                JobState::AwaitAcks(next) => {
+                    for response in received {
+                        if let ShardResponse::Failed(error) = response {
+                            return Err(error);
                         }
                     }
-                    self.state = *then;
+                    self.state = *next;
                     continue;
                 }
-                State::Decide(reply) => {
-                    let requests = gateway.decide()?;
-                    self.state = State::Tell(requests, State::Settle(reply).into());
+                JobState::Decide(reply) => {
+                    let requests = gateway.decide_commit()?;
+                    self.state = JobState::Send(requests, JobState::Committed(reply).into());
                     continue;
                 }
-                State::Settle(reply) => {
-                    gateway.settle();
-                    self.own = None;
-                    self.state = State::Done(reply);
+                JobState::Committed(reply) => {
+                    gateway.finish_commit();
+                    self.txn = None;
+                    self.state = JobState::Done(reply);
                     continue;
                 }
-                State::Done(reply) => {
-                    if let Some((_, problem)) =
-                        self.wants.take().filter(|(count, _)| *count != reply.rows.len())
+                JobState::Done(reply) => {
+                    if let Some((_, error)) =
+                        self.expected_rows.take().filter(|(count, _)| *count != reply.rows.len())
                     {
-                        return Err(problem);
+                        return Err(error);
                     }
-                    let reply = self.came.take().unwrap_or(reply);
-                    if let (Some(follow), Some(own)) = (self.follows.pop(), self.own) {
-                        (self.came, self.wants) = (Some(reply), follow.wants);
-                        let names = self.wants.as_ref().is_some_and(|(count, _)| *count > 0);
-                        gateway.transactions.renew(own.number, names);
-                        self.state = held(gateway.begin(&follow.statement)?);
+                    let reply = self.pending_reply.take().unwrap_or(reply);
+                    if let (Some(action), Some(txn)) = (self.foreign_key_actions.pop(), self.txn) {
+                        (self.pending_reply, self.expected_rows) =
+                            (Some(reply), action.expected_rows);
+                        let checks_parent =
+                            self.expected_rows.as_ref().is_some_and(|(count, _)| *count > 0);
+                        gateway.transactions.use_foreign_key_snapshot(txn.txn_id, checks_parent);
+                        self.state = with_row_locks(gateway.plan_statement(&action.statement)?);
                         continue;
                     }
-                    if let Some(own) = self.own.filter(|own| own.alone) {
-                        self.state = gateway.prepare(own.number, reply)?;
-                        if matches!(self.state, State::Done(_)) {
-                            self.own = None;
+                    if let Some(txn) = self.txn.filter(|txn| txn.autocommit) {
+                        self.state = gateway.begin_commit(txn.txn_id, reply)?;
+                        if matches!(self.state, JobState::Done(_)) {
+                            self.txn = None;
                         }
                         continue;
                     }
-                    return Ok(Turn::Done(Reply { traffic: self.traffic, ..reply }));
+                    return Ok(JobStep::Done(Reply { traffic: self.traffic, ..reply }));
                 }
             };
-            let requests = match gateway.current {
-                Some(own) => gateway.transactions.within(own, &self.newest, requests),
+            let requests = match gateway.current_txn {
+                Some(txn) => gateway.transactions.attach_context(txn, &self.recheck_rows, requests),
                 None => requests,
             };
-            self.traffic.asked(&requests);
-            return Ok(Turn::Ask(requests));
+            self.traffic.record_requests(&requests);
+            return Ok(JobStep::Send(requests));
         }
     }
 }
 
 /// Adds a locking phase after the read if the statement needs one.
-fn held(state: State) -> State {
-    let State::Read(read, then) = state else { return state };
-    let then = match Hold::of(then, &read) {
-        Ok(hold) => Then::Hold(Box::new(hold)),
-        Err(then) => then,
+fn with_row_locks(state: JobState) -> JobState {
+    let JobState::Read(read, next) = state else { return state };
+    let next = match RowLocker::for_continuation(next, &read) {
+        Ok(locker) => Continuation::LockRows(Box::new(locker)),
+        Err(next) => next,
     };
-    State::Read(read, then)
+    JobState::Read(read, next)
 }
 
-fn defines(statement: &Statement) -> bool {
+fn is_ddl(statement: &Statement) -> bool {
     matches!(
         statement,
         Statement::CreateTable(_)
             | Statement::CreateIndex(_)
             | Statement::CreateView(_)
             | Statement::Drop(_)
-            | Statement::Alter(..)
-            | Statement::Refresh(_)
+            | Statement::AlterTable(..)
+            | Statement::RefreshIndex(_)
     )
 }
 
 impl Gateway {
-    fn begin(&mut self, statement: &Statement) -> Outcome<State> {
+    fn plan_statement(&mut self, statement: &Statement) -> SqlResult<JobState> {
         match statement {
             Statement::Query(query) => self.query(query, None),
             Statement::Explain(explain, statement) => match &**statement {
                 Statement::Query(query) => self.query(query, Some(*explain)),
-                _ if explain.analyze => Err(Problem::new(
+                _ if explain.analyze => Err(SqlError::new(
                     "EXPLAIN ANALYZE runs queries alone, nothing that changes rows",
                 )),
-                Statement::Update(it) => self.with(&it.with, |own| own.update(it, Some(*explain))),
-                Statement::Delete(it) => self.with(&it.with, |own| own.delete(it, Some(*explain))),
-                _ => Err(Problem::new("EXPLAIN tells of queries, UPDATE and DELETE")),
+                Statement::Update(it) => {
+                    self.with_ctes(&it.with, |gateway| gateway.update(it, Some(*explain)))
+                }
+                Statement::Delete(it) => {
+                    self.with_ctes(&it.with, |gateway| gateway.delete(it, Some(*explain)))
+                }
+                _ => Err(SqlError::new("EXPLAIN tells of queries, UPDATE and DELETE")),
             },
             Statement::CreateTable(create) => self.create_table(create),
             Statement::CreateIndex(create) => self.create_index(create),
             Statement::CreateView(create) => self.create_view(create),
             Statement::Drop(drop) => self.drop(drop),
-            Statement::Insert(it) => self.with(&it.with, |own| own.insert(it)),
-            Statement::Update(it) => self.with(&it.with, |own| own.update(it, None)),
-            Statement::Delete(it) => self.with(&it.with, |own| own.delete(it, None)),
+            Statement::Insert(it) => self.with_ctes(&it.with, |gateway| gateway.insert(it)),
+            Statement::Update(it) => self.with_ctes(&it.with, |gateway| gateway.update(it, None)),
+            Statement::Delete(it) => self.with_ctes(&it.with, |gateway| gateway.delete(it, None)),
             Statement::Reindex(name) => self.reindex(name.as_ref()),
-            Statement::Alter(name, alteration) => self.alter(name, alteration),
-            Statement::Refresh(name) => self.refresh(name),
+            Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),
+            Statement::RefreshIndex(name) => self.refresh_index(name),
             Statement::Set(name, value) => self.set(name, value.as_ref()),
-            Statement::Control(_) => Err(Problem::new("this stands alone")),
+            Statement::Transaction(_) => Err(SqlError::new("this stands alone")),
         }
     }
 }

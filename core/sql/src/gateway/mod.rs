@@ -4,42 +4,42 @@
 //! While no transaction is open, statements that involve no foreign keys bypass the transaction
 //! layer. Otherwise every statement runs in an explicit or autocommit transaction.
 
-mod alter;
-mod change;
-mod claim;
+mod alter_table;
 mod cluster;
 mod commit;
 mod control;
+mod cte;
+mod ddl;
 mod default;
-mod define;
+mod dml;
 mod explain;
-mod foreign;
-mod global;
-mod hold;
+mod foreign_keys;
+mod global_index;
 mod job;
-mod known;
+mod key_locks;
 mod lock;
-mod merge;
+mod on_conflict;
 mod options;
+mod plan_cache;
 mod prepared;
 mod read;
+mod recursion;
 mod reply;
-mod reshape;
-mod rounds;
-mod serial;
+mod row_locks;
 mod settings;
 mod sharding;
+mod ssi;
 mod transaction;
-mod with;
+mod update_delete;
 mod write;
 
 pub use cluster::{Cluster, Progress};
-pub use job::{Job, Turn};
-pub use options::SCATTERS;
-pub use prepared::Prepared;
+pub use job::{JobStep, StatementJob};
+pub use options::SCATTER_DISABLED_MESSAGE;
+pub use prepared::PreparedQuery;
 pub use reply::{Reply, Traffic};
-pub use settings::{Settings, Spread};
-pub use transaction::Transactions;
+pub use settings::{DefaultSharding, Settings};
+pub use transaction::TransactionManager;
 
 use super::catalog::Catalog;
 use super::statistics::Statistics;
@@ -57,16 +57,16 @@ pub struct Gateway {
     statistics: BTreeMap<String, Statistics>,
     /// The next row ID of each table, and the last value of each generated column (keyed by table,
     /// NUL, column).
-    numbers: BTreeMap<String, i64>,
-    known: Vec<known::Known>,
-    pub transactions: Transactions,
+    sequences: BTreeMap<String, i64>,
+    plan_cache: Vec<plan_cache::CachedPlan>,
+    pub transactions: TransactionManager,
     /// The transaction of the executing statement.
-    current: Option<u64>,
+    current_txn: Option<u64>,
     /// The session of the executing statement.
     session: u32,
-    options: BTreeMap<u32, options::Options>,
+    options: BTreeMap<u32, options::SessionOptions>,
     /// Committed changes that ASYNC indexes do not have yet.
-    outbox: BTreeMap<String, global::Delta>,
+    outbox: BTreeMap<String, global_index::IndexDelta>,
 }
 
 impl Gateway {

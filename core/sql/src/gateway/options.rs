@@ -1,17 +1,17 @@
 //! Session options, such as `SET scatter = off`. Unlike in PostgreSQL, ROLLBACK does not undo them.
 
 use super::Gateway;
-use super::change::Then;
-use super::define::{chosen, done};
-use super::job::State;
-use crate::parse::ast::Name;
-use crate::problem::{Outcome, Problem};
-use crate::spread::{JoinStrategy, Rewrites};
+use super::ddl::{command_complete, parse_choice};
+use super::dml::Continuation;
+use super::job::JobState;
+use crate::distributed_planner::{JoinStrategy, Rewrites};
+use crate::error::{SqlError, SqlResult};
+use crate::parse::ast::Ident;
 
-pub const SCATTERS: &str = "this would ask all shards, and scatter is off";
+pub const SCATTER_DISABLED_MESSAGE: &str = "this would ask all shards, and scatter is off";
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Options {
+pub(super) struct SessionOptions {
     /// Reject statements that read from all shards.
     strict: bool,
     pub(super) join: Option<JoinStrategy>,
@@ -20,7 +20,7 @@ pub(super) struct Options {
 
 impl Gateway {
     /// Returns the current session's options.
-    pub(super) fn options(&self) -> Options {
+    pub(super) fn options(&self) -> SessionOptions {
         self.options.get(&self.session).copied().unwrap_or_default()
     }
 
@@ -30,35 +30,38 @@ impl Gateway {
     }
 
     /// SET; without a value, RESET.
-    pub(super) fn set(&mut self, name: &Name, value: Option<&Name>) -> Outcome<State> {
+    pub(super) fn set(&mut self, name: &Ident, value: Option<&Ident>) -> SqlResult<JobState> {
         let options = self.options.entry(self.session).or_default();
-        let is_on =
-            |usual| value.map_or(Ok(usual), |it| chosen(it, &[("on", true), ("off", false)]));
-        chosen(
+        let is_on = |default| {
+            value.map_or(Ok(default), |it| parse_choice(it, &[("on", true), ("off", false)]))
+        };
+        parse_choice(
             name,
             &["scatter", "join_strategy", "semi_join", "eager_aggregate"].map(|it| (it, true)),
         )?;
         match name.text.as_str() {
             "scatter" => options.strict = !is_on(true)?,
-            "semi_join" => options.rewrites.semi = is_on(false)?,
-            "eager_aggregate" => options.rewrites.eager = is_on(false)?,
-            _ => options.join = value.map_or(Ok(None), |it| chosen(it, &JoinStrategy::ALL))?,
+            "semi_join" => options.rewrites.semi_join = is_on(false)?,
+            "eager_aggregate" => options.rewrites.eager_aggregate = is_on(false)?,
+            _ => {
+                options.join = value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?
+            }
         }
-        Ok(done("SET"))
+        Ok(command_complete("SET"))
     }
 
     /// Whether a planned statement reads from all shards. DDL is exempt.
-    pub(super) fn scatters(&self, state: &State) -> bool {
-        let State::Read(read, then) = state else { return false };
-        !matches!(then, Then::Index(..) | Then::Reshape(_))
+    pub(super) fn scatters(&self, state: &JobState) -> bool {
+        let JobState::Read(read, continuation) = state else { return false };
+        !matches!(continuation, Continuation::CreateIndex(..) | Continuation::AlterTable(_))
             && read.schedule().scatters(self.settings.shards)
     }
 
     /// Rejects a scatter in strict mode before any request is sent.
-    pub(super) fn allowed(&self, state: State) -> Outcome<State> {
+    pub(super) fn check_scatter(&self, state: JobState) -> SqlResult<JobState> {
         if self.options().strict && self.scatters(&state) {
             let hint = "name the shard key, create a GLOBAL index, or SET scatter = on";
-            return Err(Problem::new(SCATTERS).hint(hint));
+            return Err(SqlError::new(SCATTER_DISABLED_MESSAGE).hint(hint));
         }
         Ok(state)
     }

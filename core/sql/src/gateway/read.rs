@@ -2,13 +2,13 @@
 //! round.
 
 use super::Settings;
-use super::explain::Actual;
-use super::rounds::Rounds;
-use super::serial::Look;
-use crate::problem::{Outcome, Problem};
-use crate::shard::{Answer, Request};
-use crate::spread::{Note, Schedule, Ship, Stage, Work};
-use crate::step::{Given, Meter, Run, Step};
+use super::explain::StageStats;
+use super::recursion::RecursionState;
+use super::ssi::PredicateLock;
+use crate::distributed_planner::{DistributedPlan, Exchange, ExplainNode, Stage, StageKind};
+use crate::error::{SqlError, SqlResult};
+use crate::executor::{Executor, PhysicalPlan, ResourceMeter, StageOutput};
+use crate::shard::{ShardRequest, ShardResponse};
 use crate::value::Row;
 use alloc::rc::Rc;
 use alloc::vec;
@@ -16,50 +16,50 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 
 #[derive(Clone, Debug)]
-pub(super) struct Read {
-    schedule: Schedule,
+pub(super) struct QueryExecution {
+    schedule: DistributedPlan,
     /// The output of each completed stage.
-    given: Vec<Option<Rc<Given>>>,
+    results: Vec<Option<Rc<StageOutput>>>,
     /// Half-open range of the stages awaiting responses.
-    asked: (usize, usize),
+    pending_stages: (usize, usize),
     /// Stage and shard of each outstanding request.
     sent: SmallVec<[(usize, usize); 1]>,
     /// Collected only for EXPLAIN ANALYZE.
-    pub(super) actual: Option<Vec<Actual>>,
+    pub(super) stage_stats: Option<Vec<StageStats>>,
     /// Stack of running recursive CTEs, each with its final stage.
-    open: Vec<(usize, Rounds)>,
+    recursions: Vec<(usize, RecursionState)>,
     settings: Settings,
     /// Collected only under SERIALIZABLE.
-    pub(super) looks: Vec<Look>,
+    pub(super) predicate_locks: Vec<PredicateLock>,
 }
 
-pub(super) enum Next {
-    Ask(Vec<(usize, Request)>),
+pub(super) enum QueryStep {
+    Send(Vec<(usize, ShardRequest)>),
     Rows(Vec<Row>),
 }
 
-impl Read {
-    pub(super) fn new(schedule: Schedule, settings: Settings) -> Self {
-        let given = vec![None; schedule.stages.len()];
+impl QueryExecution {
+    pub(super) fn new(schedule: DistributedPlan, settings: Settings) -> Self {
+        let results = vec![None; schedule.stages.len()];
         Self {
             schedule,
-            given,
-            asked: (0, 0),
+            results,
+            pending_stages: (0, 0),
             sent: SmallVec::new(),
-            actual: None,
-            open: Vec::new(),
+            stage_stats: None,
+            recursions: Vec::new(),
             settings,
-            looks: Vec::new(),
+            predicate_locks: Vec::new(),
         }
     }
 
-    pub(super) fn schedule(&self) -> &Schedule {
+    pub(super) fn schedule(&self) -> &DistributedPlan {
         &self.schedule
     }
 
     /// The EXPLAIN tree; populated only if the planner kept it.
-    pub(super) fn plan(&self) -> &Note {
-        &self.schedule.note
+    pub(super) fn plan(&self) -> &ExplainNode {
+        &self.schedule.explain
     }
 
     /// The stage of each outstanding request.
@@ -68,162 +68,186 @@ impl Read {
     }
 
     /// Keeps count of what each shard sends, for EXPLAIN ANALYZE.
-    pub(super) fn analyzed(self) -> Self {
-        Self { actual: Some(Vec::new()), ..self }
+    pub(super) fn with_stats(self) -> Self {
+        Self { stage_stats: Some(Vec::new()), ..self }
     }
 
     /// Runs until shard requests are needed or the result is complete.
-    pub(super) fn next(&mut self, answers: Vec<Answer>) -> Outcome<Next> {
-        self.take(answers)?;
-        let mut at = self.asked.1;
+    pub(super) fn advance(&mut self, responses: Vec<ShardResponse>) -> SqlResult<QueryStep> {
+        self.collect_responses(responses)?;
+        let mut at = self.pending_stages.1;
         while let Some(stage) = self.schedule.stages.get(at) {
-            match &stage.work {
-                Work::Compute(step) => {
+            match &stage.kind {
+                StageKind::Local(step) => {
                     let rows = self.run(step)?;
-                    self.given[at] = Some(Rc::new(Given::new(rows, stage.is_set)));
+                    self.results[at] = Some(Rc::new(StageOutput::new(rows, stage.is_set)));
                     at += 1;
                 }
-                Work::Repeat { .. } => at = self.repeat(at)?,
+                StageKind::Iterate { .. } => at = self.iterate_recursion(at)?,
                 // Reuse the result of an earlier iteration.
-                Work::Ask { .. } if self.given[at].is_some() => at += 1,
-                Work::Ask { .. } => {
+                StageKind::Remote { .. } if self.results[at].is_some() => at += 1,
+                StageKind::Remote { .. } => {
                     let stages = &self.schedule.stages;
-                    let is_free = |(stage, given): &(&Stage, &Option<_>)| match &stage.work {
-                        Work::Ask { ships, .. } => {
-                            given.is_none() && ships.iter().all(|ship| ship.stage < at)
+                    let is_ready = |(stage, results): &(&Stage, &Option<_>)| match &stage.kind {
+                        StageKind::Remote { exchanges, .. } => {
+                            results.is_none()
+                                && exchanges.iter().all(|exchange| exchange.stage < at)
                         }
                         _ => false,
                     };
-                    let next = stages[at + 1..].iter().zip(&self.given[at + 1..]);
-                    let count = 1 + next.take_while(is_free).count();
-                    self.asked = (at, at + count);
+                    let next = stages[at + 1..].iter().zip(&self.results[at + 1..]);
+                    let count = 1 + next.take_while(is_ready).count();
+                    self.pending_stages = (at, at + count);
                     let requests = self.requests();
                     if !requests.is_empty() {
-                        return Ok(Next::Ask(requests));
+                        return Ok(QueryStep::Send(requests));
                     }
                     // No key was routed to any shard.
-                    self.take(Vec::new())?;
+                    self.collect_responses(Vec::new())?;
                     at += count;
                 }
             }
         }
-        self.asked = (at, at);
-        self.run(&self.schedule.last).map(Next::Rows)
+        self.pending_stages = (at, at);
+        self.run(&self.schedule.root).map(QueryStep::Rows)
     }
 
     /// Finishes one iteration of a recursive CTE and returns the stage to run next.
-    fn repeat(&mut self, at: usize) -> Outcome<usize> {
-        let Work::Repeat { step, from, fixed, all, most } = &self.schedule.stages[at].work else {
+    fn iterate_recursion(&mut self, at: usize) -> SqlResult<usize> {
+        let StageKind::Iterate {
+            step,
+            work_table: from,
+            loop_invariant: fixed,
+            union_all: all,
+            limit,
+        } = &self.schedule.stages[at].kind
+        else {
             return Ok(at + 1);
         };
-        let (from, base) = (*from, self.given[*from].clone());
-        if self.open.last().is_none_or(|(stage, _)| *stage != at) {
-            let rounds = Rounds::new(base.as_ref().map_or(&[], |it| it.rows()), *all);
-            self.open.push((at, rounds));
+        let (from, base) = (*from, self.results[*from].clone());
+        if self.recursions.last().is_none_or(|(stage, _)| *stage != at) {
+            let recursion = RecursionState::new(base.as_ref().map_or(&[], |it| it.rows()), *all);
+            self.recursions.push((at, recursion));
         }
-        let Some((_, rounds)) = self.open.last_mut() else { return Ok(at + 1) };
-        let is_enough = |rounds: &Rounds| most.is_some_and(|most| rounds.all.len() as u64 >= most);
+        let Some((_, recursion)) = self.recursions.last_mut() else { return Ok(at + 1) };
+        let limit_reached = |recursion: &RecursionState| {
+            limit.is_some_and(|limit| recursion.rows.len() as u64 >= limit)
+        };
         let mut new = Vec::new();
-        if !is_enough(rounds) {
-            let meter = rounds.meter(self.settings.work).watched(self.settings.watch);
-            let run = Run {
+        if !limit_reached(recursion) {
+            let meter = recursion.meter(self.settings.work_limit).with_watch(self.settings.budget);
+            let run = Executor {
                 dialect: self.settings.dialect,
                 store: None,
-                given: &self.given,
+                stage_outputs: &self.results,
                 outer: None,
                 meter: &meter,
             };
-            new = run.all(step)?;
-            rounds.take(&mut new, *all, &meter)?;
+            new = run.collect_rows(step)?;
+            recursion.add_iteration(&mut new, *all, &meter)?;
         }
-        if new.is_empty() || is_enough(rounds) {
-            let rows = core::mem::take(&mut rounds.all);
-            self.open.pop();
-            self.given[at] = Some(Rc::new(Given::new(rows, false)));
+        if new.is_empty() || limit_reached(recursion) {
+            let rows = core::mem::take(&mut recursion.rows);
+            self.recursions.pop();
+            self.results[at] = Some(Rc::new(StageOutput::new(rows, false)));
             return Ok(at + 1);
         }
         for stage in (from + 1..at).filter(|it| !fixed.contains(it)) {
-            self.given[stage] = None;
+            self.results[stage] = None;
         }
-        self.given[from] = Some(Rc::new(Given::new(new, false)));
+        self.results[from] = Some(Rc::new(StageOutput::new(new, false)));
         Ok(from + 1)
     }
 
-    fn take(&mut self, answers: Vec<Answer>) -> Outcome<()> {
+    fn collect_responses(&mut self, responses: Vec<ShardResponse>) -> SqlResult<()> {
         let sent = core::mem::take(&mut self.sent);
-        if let Some(actual) = &mut self.actual {
-            for (&(stage, shard), answer) in sent.iter().zip(&answers) {
-                actual.push(Actual { stage, shard, rows: answer.rows(), bytes: answer.bytes() });
+        if let Some(stage_stats) = &mut self.stage_stats {
+            for (&(stage, shard), response) in sent.iter().zip(&responses) {
+                stage_stats.push(StageStats {
+                    stage,
+                    shard,
+                    rows: response.rows(),
+                    bytes: response.bytes(),
+                });
             }
         }
-        let mut answers = answers.into_iter();
-        for at in self.asked.0..self.asked.1 {
+        let mut responses = responses.into_iter();
+        for at in self.pending_stages.0..self.pending_stages.1 {
             let stage = &self.schedule.stages[at];
             let (mut rows, mut blocks) = (Vec::new(), Vec::new());
             for _ in sent.iter().filter(|it| it.0 == at) {
-                match answers.next() {
-                    Some(Answer::Rows(mut more)) if rows.is_empty() => {
+                match responses.next() {
+                    Some(ShardResponse::Rows(mut more)) if rows.is_empty() => {
                         core::mem::swap(&mut rows, &mut more);
                     }
-                    Some(Answer::Rows(mut more)) => rows.append(&mut more),
-                    Some(Answer::Groups(block)) => blocks.push(block),
-                    Some(Answer::Failed(problem)) => return Err(problem),
-                    Some(Answer::Done) | None => {
-                        return Err(Problem::new("a shard did not send rows"));
+                    Some(ShardResponse::Rows(mut more)) => rows.append(&mut more),
+                    Some(ShardResponse::Groups(block)) => blocks.push(block),
+                    Some(ShardResponse::Failed(error)) => return Err(error),
+                    Some(ShardResponse::Done) | None => {
+                        return Err(SqlError::new("a shard did not send rows"));
                     }
                 }
             }
-            self.given[at] = Some(Rc::new(Given::new(rows, stage.is_set).with(blocks)));
+            self.results[at] =
+                Some(Rc::new(StageOutput::new(rows, stage.is_set).with_blocks(blocks)));
         }
         Ok(())
     }
 
-    fn requests(&mut self) -> Vec<(usize, Request)> {
+    fn requests(&mut self) -> Vec<(usize, ShardRequest)> {
         let mut requests = Vec::new();
-        for at in self.asked.0..self.asked.1 {
+        for at in self.pending_stages.0..self.pending_stages.1 {
             let stage = &self.schedule.stages[at];
-            let Work::Ask { step, shards, ships } = &stage.work else { continue };
-            let pieces: Vec<_> = ships.iter().map(|ship| self.pieces(ship)).collect();
+            let StageKind::Remote { step, shards, exchanges } = &stage.kind else { continue };
+            let partitions: Vec<_> =
+                exchanges.iter().map(|exchange| self.partitions(exchange)).collect();
             for shard in shards {
-                let given = ships.iter().zip(&pieces);
-                let is_empty = |pieces: &[Rc<Given>]| {
-                    pieces.get(*shard).is_some_and(|it| it.rows().is_empty())
+                let results = exchanges.iter().zip(&partitions);
+                let is_empty = |partitions: &[Rc<StageOutput>]| {
+                    partitions.get(*shard).is_some_and(|it| it.rows().is_empty())
                 };
-                if given.clone().any(|(ship, pieces)| is_empty(pieces) && ship.routes(step)) {
+                if results.clone().any(|(exchange, partitions)| {
+                    is_empty(partitions) && exchange.prunes_shards(step)
+                }) {
                     continue;
                 }
                 self.sent.push((at, *shard));
-                let given = given.map(|(ship, pieces)| {
-                    (ship.stage, Rc::clone(&pieces[if pieces.len() == 1 { 0 } else { *shard }]))
+                let results = results.map(|(exchange, partitions)| {
+                    (
+                        exchange.stage,
+                        Rc::clone(&partitions[if partitions.len() == 1 { 0 } else { *shard }]),
+                    )
                 });
-                requests.push((*shard, Request::Run(Rc::clone(step), given.collect())));
+                requests.push((*shard, ShardRequest::Run(Rc::clone(step), results.collect())));
             }
         }
         requests
     }
 
     /// Splits an earlier stage's output by destination shard. A single partition is broadcast.
-    fn pieces(&self, ship: &Ship) -> Vec<Rc<Given>> {
-        let Some(given) = &self.given[ship.stage] else {
-            return vec![Rc::new(Given::new(Vec::new(), false))];
+    fn partitions(&self, exchange: &Exchange) -> Vec<Rc<StageOutput>> {
+        let Some(results) = &self.results[exchange.stage] else {
+            return vec![Rc::new(StageOutput::new(Vec::new(), false))];
         };
-        let Some((sharding, shards)) = &ship.split else { return vec![Rc::clone(given)] };
-        let mut pieces: Vec<Vec<Row>> = vec![Vec::new(); *shards];
-        for row in given.rows() {
-            pieces[sharding.shard(row, *shards)].push(Rc::clone(row));
+        let Some((sharding, shards)) = &exchange.repartition else {
+            return vec![Rc::clone(results)];
+        };
+        let mut partitions: Vec<Vec<Row>> = vec![Vec::new(); *shards];
+        for row in results.rows() {
+            partitions[sharding.shard(row, *shards)].push(Rc::clone(row));
         }
-        pieces.into_iter().map(|rows| Rc::new(Given::new(rows, false))).collect()
+        partitions.into_iter().map(|rows| Rc::new(StageOutput::new(rows, false))).collect()
     }
 
-    fn run(&self, step: &Step) -> Outcome<Vec<Row>> {
-        let meter = Meter::new(self.settings.work).watched(self.settings.watch);
-        let run = Run {
+    fn run(&self, step: &PhysicalPlan) -> SqlResult<Vec<Row>> {
+        let meter = ResourceMeter::new(self.settings.work_limit).with_watch(self.settings.budget);
+        let run = Executor {
             dialect: self.settings.dialect,
             store: None,
-            given: &self.given,
+            stage_outputs: &self.results,
             outer: None,
             meter: &meter,
         };
-        run.all(step)
+        run.collect_rows(step)
     }
 }

@@ -1,6 +1,6 @@
 //! Statement results and network statistics.
 
-use crate::shard::{Answer, Request};
+use crate::shard::{ShardRequest, ShardResponse};
 use crate::value::Row;
 use alloc::format;
 use alloc::string::String;
@@ -13,7 +13,7 @@ pub struct Reply {
     pub columns: Vec<String>,
     pub rows: Vec<Row>,
     /// PostgreSQL-style command tag, such as `INSERT 3`.
-    pub done: String,
+    pub command_tag: String,
     pub traffic: Traffic,
 }
 
@@ -31,21 +31,21 @@ pub struct Traffic {
 }
 
 impl Traffic {
-    pub fn asked(&mut self, requests: &[(usize, Request)]) {
+    pub fn record_requests(&mut self, requests: &[(usize, ShardRequest)]) {
         self.rounds += 1;
         self.messages += requests.len() as u64;
         self.rows += requests.iter().map(|(_, it)| it.rows()).sum::<u64>();
         self.bytes += requests.iter().map(|(_, it)| it.bytes()).sum::<u64>();
     }
 
-    pub fn answered(&mut self, answers: &[Answer]) {
-        self.messages += answers.len() as u64;
-        self.rows += answers.iter().map(Answer::rows).sum::<u64>();
-        self.bytes += answers.iter().map(Answer::bytes).sum::<u64>();
+    pub fn record_responses(&mut self, responses: &[ShardResponse]) {
+        self.messages += responses.len() as u64;
+        self.rows += responses.iter().map(ShardResponse::rows).sum::<u64>();
+        self.bytes += responses.iter().map(ShardResponse::bytes).sum::<u64>();
     }
 
     #[must_use]
-    pub fn shown(&self) -> String {
+    pub fn summary(&self) -> String {
         let Self { rounds, messages, rows, bytes, .. } = self;
         format!(
             "{rounds} rounds, {messages} messages, {rows} rows and {bytes} bytes between gateway and shards"

@@ -1,25 +1,25 @@
 //! Gateway configuration.
 
 use crate::dialect::Dialect;
-use crate::limit;
-use shardlab_base::Watch;
+use crate::limits;
+use shardlab_base::BudgetRef;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
     pub shards: usize,
     pub dialect: Dialect,
-    pub spread: Spread,
+    pub default_sharding: DefaultSharding,
     /// Maximum number of rows a node may process for one statement.
-    pub work: u64,
+    pub work_limit: u64,
     /// Keep the EXPLAIN tree of every query for display.
-    pub explains: bool,
+    pub keep_plans: bool,
     /// Progress callback, which may cancel the statement.
-    pub watch: Watch,
+    pub budget: BudgetRef,
 }
 
 /// The sharding of tables created without SHARD BY.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Spread {
+pub enum DefaultSharding {
     /// By hash of the first primary key column, or else of the first column.
     #[default]
     Key,
@@ -40,15 +40,15 @@ impl Default for Settings {
         Self {
             shards: 1,
             dialect: Dialect::default(),
-            spread: Spread::default(),
-            work: limit::WORK,
-            explains: false,
-            watch: None,
+            default_sharding: DefaultSharding::default(),
+            work_limit: limits::DEFAULT_WORK_LIMIT,
+            keep_plans: false,
+            budget: None,
         }
     }
 }
 
-impl Spread {
+impl DefaultSharding {
     /// Every variant with its keyword.
     pub const ALL: [(&'static str, Self); 6] = [
         ("key", Self::Key),

@@ -1,15 +1,15 @@
 //! Binds SHARD BY clauses to sharding rules.
 
-use super::change::place;
-use super::define::chosen;
-use super::{Gateway, Spread};
+use super::ddl::parse_choice;
+use super::dml::column_position;
+use super::{DefaultSharding, Gateway};
 use crate::bind::Binder;
 use crate::catalog::Table;
-use crate::limit;
+use crate::error::{SqlError, SqlResult};
+use crate::limits;
 use crate::parse::ast::Expr;
-use crate::parse::statement::{ShardBy, ShardHow};
-use crate::problem::{Outcome, Problem};
-use crate::shard::{Product, Rule, Sharding, Sub};
+use crate::parse::statement::{ShardBy, ShardMethod};
+use crate::shard::{Sharding, ShardingRule, Subpartitioning, VendorHash};
 use crate::value::{Type, Value, cast};
 use alloc::format;
 use alloc::vec;
@@ -17,103 +17,125 @@ use alloc::vec::Vec;
 
 impl Gateway {
     /// Binds the SHARD BY clause, or falls back to the configured default.
-    pub(super) fn sharding(&self, table: &Table, by: Option<&ShardBy>) -> Outcome<Sharding> {
+    pub(super) fn resolve_sharding(
+        &self,
+        table: &Table,
+        by: Option<&ShardBy>,
+    ) -> SqlResult<Sharding> {
         if let Some(by) = by {
-            return self.levels(table, by);
+            return self.bind_shard_by(table, by);
         }
         let primary = table.indexes.iter().find(|it| it.primary);
         let first = primary.and_then(|it| it.columns.first()).copied().unwrap_or(0);
         let numbers = |numbers: &[i64]| numbers.iter().map(|it| Value::Integer(*it)).collect();
-        Ok(match self.settings.spread {
-            Spread::Key => Sharding::by(first, Rule::Hash),
-            Spread::Last => Sharding::by(table.columns.len() - 1, Rule::Hash),
-            Spread::Ring => Sharding::by(first, Rule::ring(self.settings.shards)),
-            Spread::Range => {
+        Ok(match self.settings.default_sharding {
+            DefaultSharding::Key => Sharding::by_column(first, ShardingRule::Hash),
+            DefaultSharding::Last => {
+                Sharding::by_column(table.columns.len() - 1, ShardingRule::Hash)
+            }
+            DefaultSharding::Ring => {
+                Sharding::by_column(first, ShardingRule::ring(self.settings.shards))
+            }
+            DefaultSharding::Range => {
                 let bounds = [3, 10, 40, 75, 110, 150, 200, 500, 5_000, 50_000]
                     .chunks(1)
                     .map(numbers)
                     .collect();
-                Sharding::by(first, Rule::Range(bounds))
+                Sharding::by_column(first, ShardingRule::Range(bounds))
             }
-            Spread::List => {
+            DefaultSharding::List => {
                 let lists = vec![
                     numbers(&[0, 3, 6, 9, 104, 107]),
                     numbers(&[1, 4, 7, 110]),
                     numbers(&[2, 5, 8]),
                 ];
-                Sharding::by(first, Rule::List(lists))
+                Sharding::by_column(first, ShardingRule::List(lists))
             }
-            Spread::Reference => Sharding::by(0, Rule::Reference),
+            DefaultSharding::Reference => Sharding::by_column(0, ShardingRule::Reference),
         })
     }
 
-    fn levels(&self, table: &Table, by: &ShardBy) -> Outcome<Sharding> {
-        let outer = self.level(table, by)?;
-        let Some((below, said)) = by.sub.as_deref() else { return Ok(outer) };
-        let inner = self.level(table, below)?;
-        let is_whole = |rule: &Rule| matches!(rule, Rule::Ring(_) | Rule::Sub(_) | Rule::Reference);
-        if is_whole(&outer.rule) || is_whole(&inner.rule) {
-            return Err(Problem::at(below.span, "both levels are by HASH, RANGE or LIST"));
+    fn bind_shard_by(&self, table: &Table, by: &ShardBy) -> SqlResult<Sharding> {
+        let outer = self.bind_shard_level(table, by)?;
+        let Some((sub_clause, count_expr)) = by.subpartition.as_deref() else { return Ok(outer) };
+        let inner = self.bind_shard_level(table, sub_clause)?;
+        let is_unnestable = |rule: &ShardingRule| {
+            matches!(
+                rule,
+                ShardingRule::Ring(_) | ShardingRule::Subpartitioned(_) | ShardingRule::Reference
+            )
+        };
+        if is_unnestable(&outer.rule) || is_unnestable(&inner.rule) {
+            return Err(SqlError::at(sub_clause.span, "both levels are by HASH, RANGE or LIST"));
         }
-        let count = Binder::new(&self.catalog, self.settings.dialect).value(said)?;
+        let count = Binder::new(&self.catalog, self.settings.dialect).eval_constant(count_expr)?;
         let Value::Integer(count @ 1..=4_096) = count else {
-            return Err(Problem::at(said.span, "a partition has 1 to 4096 sub-partitions"));
+            return Err(SqlError::at(count_expr.span, "a partition has 1 to 4096 sub-partitions"));
         };
         let (width, mut columns) = (outer.columns.len(), outer.columns);
         columns.extend(inner.columns);
-        let sub = Sub { outer: outer.rule, width, inner: inner.rule, count: count as usize };
-        Ok(Sharding { columns, rule: Rule::Sub(sub.into()) })
+        let sub =
+            Subpartitioning { outer: outer.rule, width, inner: inner.rule, count: count as usize };
+        Ok(Sharding { columns, rule: ShardingRule::Subpartitioned(sub.into()) })
     }
 
-    fn level(&self, table: &Table, by: &ShardBy) -> Outcome<Sharding> {
-        let refuse = |why: &str| Err(Problem::at(by.span, why));
-        let (mut columns, mut kinds) = (Vec::new(), Vec::new());
+    fn bind_shard_level(&self, table: &Table, by: &ShardBy) -> SqlResult<Sharding> {
+        let reject = |reason: &str| Err(SqlError::at(by.span, reason));
+        let (mut columns, mut types) = (Vec::new(), Vec::new());
         for name in &by.columns {
-            let at = place(table, name)?;
+            let at = column_position(table, name)?;
             columns.push(at);
-            kinds.push(table.columns[at].kind);
+            types.push(table.columns[at].data_type);
         }
-        if columns.len() > limit::KEY_COLUMNS {
-            return refuse(&format!("a shard key has at most {} columns", limit::KEY_COLUMNS));
+        if columns.len() > limits::MAX_SHARD_KEY_COLUMNS {
+            return reject(&format!(
+                "a shard key has at most {} columns",
+                limits::MAX_SHARD_KEY_COLUMNS
+            ));
         }
-        let rule = match (&by.how, &*kinds) {
-            (ShardHow::Reference, _) => return Ok(Sharding::by(0, Rule::Reference)),
-            (ShardHow::Hash, _) => Rule::Hash,
-            (ShardHow::Ring, _) => Rule::ring(self.settings.shards),
-            (ShardHow::Product(word), [kind]) => {
-                let product = chosen(word, &Product::ALL)?;
+        let rule = match (&by.method, &*types) {
+            (ShardMethod::Reference, _) => {
+                return Ok(Sharding::by_column(0, ShardingRule::Reference));
+            }
+            (ShardMethod::Hash, _) => ShardingRule::Hash,
+            (ShardMethod::Ring, _) => ShardingRule::ring(self.settings.shards),
+            (ShardMethod::VendorHash(keyword), [kind]) => {
+                let product = parse_choice(keyword, &VendorHash::ALL)?;
                 let Some(kind) = product.key_type(*kind) else {
-                    let message = format!("{} hashes no {} here", word.text, kind.word());
-                    return Err(Problem::at(by.columns[0].span, message));
+                    let message = format!("{} hashes no {} here", keyword.text, kind.name());
+                    return Err(SqlError::at(by.columns[0].span, message));
                 };
-                Rule::Product(product, kind)
+                ShardingRule::Vendor(product, kind)
             }
-            (ShardHow::List(lists), [_]) => Rule::List(self.typed(lists, &kinds)?),
-            (ShardHow::Product(_) | ShardHow::List(_), _) => {
-                return refuse("LIST and USING take one column");
+            (ShardMethod::List(lists), [_]) => {
+                ShardingRule::List(self.eval_constant_lists(lists, &types)?)
             }
-            (ShardHow::Range(bounds), _) => {
-                if bounds.iter().any(|it| it.len() > kinds.len()) {
-                    return refuse("a bound has more values than the key has columns");
+            (ShardMethod::VendorHash(_) | ShardMethod::List(_), _) => {
+                return reject("LIST and USING take one column");
+            }
+            (ShardMethod::Range(bounds), _) => {
+                if bounds.iter().any(|it| it.len() > types.len()) {
+                    return reject("a bound has more values than the key has columns");
                 }
-                let bounds = self.typed(bounds, &kinds)?;
+                let bounds = self.eval_constant_lists(bounds, &types)?;
                 if bounds.windows(2).any(|pair| pair[0] >= pair[1]) {
-                    return refuse("each bound must be above the one before it");
+                    return reject("each bound must be above the one before it");
                 }
-                Rule::Range(bounds)
+                ShardingRule::Range(bounds)
             }
-            (ShardHow::With(name), _) => {
-                let other = self.table(name)?;
+            (ShardMethod::ColocateWith(name), _) => {
+                let other = self.resolve_table(name)?;
                 let Sharding { columns: key, rule } = &other.sharding;
-                let fits =
-                    |(at, kind): (&usize, &Type)| other.columns[*at].kind.is_held_like(*kind);
-                if *rule == Rule::Reference
-                    || key.len() != kinds.len()
-                    || !key.iter().zip(&kinds).all(fits)
+                let fits = |(at, kind): (&usize, &Type)| {
+                    other.columns[*at].data_type.has_same_representation(*kind)
+                };
+                if *rule == ShardingRule::Reference
+                    || key.len() != types.len()
+                    || !key.iter().zip(&types).all(fits)
                 {
-                    return refuse(&format!(
+                    return reject(&format!(
                         "this key does not match {} of {}",
-                        other.sharded_by(),
+                        other.describe_sharding(),
                         other.name
                     ));
                 }
@@ -124,16 +146,20 @@ impl Gateway {
     }
 
     /// Evaluates range bounds or list values, casting each list's items to `types` cyclically.
-    fn typed(&self, lists: &[Vec<Expr>], kinds: &[Type]) -> Outcome<Vec<Vec<Value>>> {
+    fn eval_constant_lists(
+        &self,
+        lists: &[Vec<Expr>],
+        types: &[Type],
+    ) -> SqlResult<Vec<Vec<Value>>> {
         let dialect = self.settings.dialect;
         let mut binder = Binder::new(&self.catalog, dialect);
         let mut all = Vec::new();
         for list in lists {
             let mut values = Vec::new();
-            for (expr, kind) in list.iter().zip(kinds.iter().cycle()) {
+            for (expr, kind) in list.iter().zip(types.iter().cycle()) {
                 values.push(
-                    cast(&binder.value(expr)?, *kind, dialect)
-                        .map_err(|it| it.placed(expr.span))?,
+                    cast(&binder.eval_constant(expr)?, *kind, dialect)
+                        .map_err(|it| it.with_span(expr.span))?,
                 );
             }
             all.push(values);

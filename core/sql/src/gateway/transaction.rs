@@ -4,12 +4,12 @@
 //! A commit becomes visible only after all participants acknowledge it, so no snapshot sees part of
 //! a transaction.
 
-use super::global::Queued;
-use super::lock::Locks;
-use super::serial::Serial;
-use crate::parse::statement::{Level, Modes};
-use crate::problem::{Outcome, Problem};
-use crate::shard::{Newest, Request, Scene, Snapshot, Tide};
+use super::global_index::AsyncIndexDeltas;
+use super::lock::LockTable;
+use super::ssi::SsiTracker;
+use crate::error::{SqlError, SqlResult};
+use crate::parse::statement::{IsolationLevel, TransactionModes};
+use crate::shard::{GcWatermark, RecheckRows, ShardRequest, Snapshot, TxnContext};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -18,94 +18,110 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 
-pub(super) const FAILED: &str =
+pub(super) const TXN_ABORTED_MESSAGE: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transaction {
-    pub(super) modes: Modes,
+    pub(super) modes: TransactionModes,
     /// Taken by the first statement, or by every statement under READ COMMITTED.
     pub(super) snapshot: Option<Snapshot>,
     /// The regular snapshot, while a foreign key action uses a newer one.
-    seen: Option<Snapshot>,
+    saved_snapshot: Option<Snapshot>,
     /// IDs of the writes on each shard that have not been rolled back.
-    pub(super) changes: Vec<Vec<u32>>,
-    next: u32,
+    pub(super) write_ids: Vec<Vec<u32>>,
+    next_write_id: u32,
     /// Write ID, table, row ID, and whether the row was deleted.
-    touched: Vec<(u32, Rc<str>, i64, bool)>,
+    written_rows: Vec<(u32, Rc<str>, i64, bool)>,
     /// Applied at commit: write ID, table, row count change per shard, and ASYNC index changes.
-    sizes: Vec<(u32, String, Vec<i64>, Queued)>,
-    pub(super) points: Vec<Point>,
+    deferred_effects: Vec<(u32, String, Vec<i64>, AsyncIndexDeltas)>,
+    pub(super) savepoints: Vec<Savepoint>,
     /// A statement failed; further statements are rejected until a rollback.
     pub(super) failed: bool,
     /// The identifier given to PREPARE TRANSACTION.
     pub(super) name: Option<String>,
     /// COMMIT PREPARED or ROLLBACK PREPARED is in progress.
-    pub(super) is_ending: bool,
+    pub(super) is_finishing: bool,
     /// DEFERRABLE: the transactions that may yet make its snapshot unsafe.
-    awaits: Vec<u64>,
+    awaited_writers: Vec<u64>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Point {
+pub(super) struct Savepoint {
     pub(super) name: String,
     /// The first write after the savepoint.
-    change: u32,
+    write_id: u32,
     /// The first lock after the savepoint.
-    lock: u64,
+    lock_sequence: u64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Transactions {
-    last: u64,
+pub struct TransactionManager {
+    last_txn_id: u64,
     /// Latest commit sequence number.
-    commits: u64,
+    last_commit: u64,
     /// Decided but unacknowledged commits: transaction ID, commit sequence number and participants.
-    pub(super) deciding: Vec<(u64, u64, Vec<usize>)>,
+    pub(super) committing: Vec<(u64, u64, Vec<usize>)>,
     pub(super) open: BTreeMap<u64, Transaction>,
     /// The open transaction of each session.
     pub(super) sessions: BTreeMap<u32, u64>,
-    pub(super) locks: Locks,
-    pub(super) serial: Serial,
+    pub(super) locks: LockTable,
+    pub(super) ssi: SsiTracker,
     /// Rows written since the oldest snapshot, with the commit sequence number and whether they
     /// were deleted.
-    recent: BTreeMap<(Rc<str>, i64), (u64, bool)>,
+    recent_writes: BTreeMap<(Rc<str>, i64), (u64, bool)>,
 }
 
 impl Transaction {
-    pub(super) fn level(&self) -> Level {
+    pub(super) fn level(&self) -> IsolationLevel {
         self.modes.level.unwrap_or_default()
     }
 
     /// The shards that the transaction has written to.
-    pub(super) fn shards(&self) -> Vec<usize> {
-        (0..self.changes.len()).filter(|shard| !self.changes[*shard].is_empty()).collect()
+    pub(super) fn participants(&self) -> Vec<usize> {
+        (0..self.write_ids.len()).filter(|shard| !self.write_ids[*shard].is_empty()).collect()
     }
 
-    fn forget(&mut self, from: u32) {
-        self.changes.iter_mut().for_each(|changes| changes.retain(|it| *it < from));
-        self.touched.retain(|it| it.0 < from);
-        self.sizes.retain(|it| it.0 < from);
+    fn discard_writes_from(&mut self, from: u32) {
+        self.write_ids.iter_mut().for_each(|write_ids| write_ids.retain(|it| *it < from));
+        self.written_rows.retain(|it| it.0 < from);
+        self.deferred_effects.retain(|it| it.0 < from);
     }
 
     /// Records the next write's row IDs, each with whether it is a deletion.
-    pub(super) fn touch(&mut self, table: &str, rows: impl Iterator<Item = (i64, bool)>) {
+    pub(super) fn record_written_rows(
+        &mut self,
+        table: &str,
+        rows: impl Iterator<Item = (i64, bool)>,
+    ) {
         let name: Rc<str> = table.into();
-        let next = self.next;
-        self.touched.extend(rows.map(|(number, gone)| (next, Rc::clone(&name), number, gone)));
+        let next_write_id = self.next_write_id;
+        self.written_rows.extend(
+            rows.map(|(row_id, deleted)| (next_write_id, Rc::clone(&name), row_id, deleted)),
+        );
     }
 
     /// Saves the last write's row count and ASYNC index changes until commit.
-    pub(super) fn grow(&mut self, table: String, more: Vec<i64>, queued: Queued) {
-        self.sizes.push((self.next.saturating_sub(1), table, more, queued));
+    pub(super) fn defer_effects(
+        &mut self,
+        table: String,
+        size_deltas: Vec<i64>,
+        queued: AsyncIndexDeltas,
+    ) {
+        self.deferred_effects.push((
+            self.next_write_id.saturating_sub(1),
+            table,
+            size_deltas,
+            queued,
+        ));
     }
 }
 
-impl Transactions {
+impl TransactionManager {
     /// Whether no transaction is open or committing.
     #[must_use]
     pub fn is_idle(&self) -> bool {
-        self.open.is_empty() && self.deciding.is_empty()
+        self.open.is_empty() && self.committing.is_empty()
     }
 
     /// The number of open transactions.
@@ -122,257 +138,298 @@ impl Transactions {
 
     /// Whether SSI tracks the session's transaction, which starts with its first snapshot.
     #[must_use]
-    pub fn is_strict(&self, session: u32) -> bool {
-        self.sessions.get(&session).is_some_and(|number| self.serial.has(*number))
+    pub fn is_serializable(&self, session: u32) -> bool {
+        self.sessions.get(&session).is_some_and(|txn_id| self.ssi.is_tracked(*txn_id))
     }
 
-    pub(super) fn begin(&mut self, modes: Modes, shards: usize) -> u64 {
-        self.last += 1;
-        let changes = vec![Vec::new(); shards];
-        self.open.insert(self.last, Transaction { modes, changes, ..Transaction::default() });
-        self.last
+    pub(super) fn begin(&mut self, modes: TransactionModes, shards: usize) -> u64 {
+        self.last_txn_id += 1;
+        let write_ids = vec![Vec::new(); shards];
+        self.open
+            .insert(self.last_txn_id, Transaction { modes, write_ids, ..Transaction::default() });
+        self.last_txn_id
     }
 
-    fn now(&self) -> Snapshot {
-        let without = self.deciding.iter().map(|(_, commit, _)| *commit).collect();
-        Snapshot { upto: self.commits, without }
+    fn current_snapshot(&self) -> Snapshot {
+        let in_progress = self.committing.iter().map(|(_, commit, _)| *commit).collect();
+        Snapshot { last_commit: self.last_commit, in_progress }
     }
 
     /// Takes a snapshot if the isolation level calls for a new one.
-    pub(super) fn look(&mut self, number: u64) {
-        self.locks.begin();
-        let now = self.now();
-        if let Some(own) = self.open.get_mut(&number)
-            && let Some(seen) = own.seen.take()
+    pub(super) fn begin_statement(&mut self, txn_id: u64) {
+        self.locks.begin_statement();
+        let current_snapshot = self.current_snapshot();
+        if let Some(txn) = self.open.get_mut(&txn_id)
+            && let Some(saved_snapshot) = txn.saved_snapshot.take()
         {
-            own.snapshot = Some(seen);
+            txn.snapshot = Some(saved_snapshot);
         }
-        if let Some(own) = self.open.get_mut(&number)
-            && (own.snapshot.is_none() || own.level() == Level::ReadCommitted)
+        if let Some(txn) = self.open.get_mut(&txn_id)
+            && (txn.snapshot.is_none() || txn.level() == IsolationLevel::ReadCommitted)
         {
-            if own.level() == Level::Serializable {
-                let reads = own.modes.read_only == Some(true);
-                if reads && own.modes.deferrable == Some(true) {
-                    own.awaits = self.serial.writers();
+            if txn.level() == IsolationLevel::Serializable {
+                let read_only = txn.modes.read_only == Some(true);
+                if read_only && txn.modes.deferrable == Some(true) {
+                    txn.awaited_writers = self.ssi.active_writers();
                 } else {
-                    self.serial.enter(number, &now, reads);
+                    self.ssi.register(txn_id, &current_snapshot, read_only);
                 }
             }
-            own.snapshot = Some(now);
+            txn.snapshot = Some(current_snapshot);
         }
     }
 
     /// Whether a DEFERRABLE transaction still waits for a safe snapshot (Ports and Grittner, 2012),
     /// on which it can neither suffer nor cause a serialization failure.
-    pub(super) fn defers(&mut self, number: u64) -> bool {
-        let Some(own) = self.open.get_mut(&number).filter(|it| !it.awaits.is_empty()) else {
+    pub(super) fn awaits_safe_snapshot(&mut self, txn_id: u64) -> bool {
+        let Some(txn) = self.open.get_mut(&txn_id).filter(|it| !it.awaited_writers.is_empty())
+        else {
             return false;
         };
-        let writers = self.serial.writers();
-        own.awaits.retain(|it| writers.contains(it));
+        let writers = self.ssi.active_writers();
+        txn.awaited_writers.retain(|it| writers.contains(it));
         // The transaction holds no locks, so this wait cannot deadlock.
-        self.locks.wait(number, own.awaits.clone());
-        !own.awaits.is_empty()
+        self.locks.wait(txn_id, txn.awaited_writers.clone());
+        !txn.awaited_writers.is_empty()
     }
 
     /// Switches to the latest snapshot until the next statement, since foreign keys also bind
     /// invisible child rows. Above READ COMMITTED, a parent row must be visible in the
     /// transaction's own snapshot.
-    pub(super) fn renew(&mut self, number: u64, names: bool) {
-        let now = self.now();
-        if let Some(own) = self.open.get_mut(&number) {
-            if names && own.level() != Level::ReadCommitted {
-                own.snapshot = own.seen.take().or(own.snapshot.take());
+    pub(super) fn use_foreign_key_snapshot(&mut self, txn_id: u64, checks_parent: bool) {
+        let current_snapshot = self.current_snapshot();
+        if let Some(txn) = self.open.get_mut(&txn_id) {
+            if checks_parent && txn.level() != IsolationLevel::ReadCommitted {
+                txn.snapshot = txn.saved_snapshot.take().or(txn.snapshot.take());
                 return;
             }
-            let seen = own.snapshot.replace(now);
-            own.seen = own.seen.take().or(seen);
+            let saved_snapshot = txn.snapshot.replace(current_snapshot);
+            txn.saved_snapshot = txn.saved_snapshot.take().or(saved_snapshot);
         }
     }
 
-    fn tide(&self) -> Tide {
-        let open = self.open.keys().chain(self.deciding.iter().map(|(number, ..)| number));
-        let transaction = open.copied().min().unwrap_or(self.last + 1);
-        let now = self.now();
-        let seen =
-            self.open.values().flat_map(|it| it.snapshot.iter().chain(&it.seen)).chain([&now]);
-        let seen =
-            seen.map(|it| it.without.iter().map(|it| it - 1).min().unwrap_or(it.upto).min(it.upto));
-        Tide { transaction, commit: seen.min().unwrap_or(0) }
+    fn gc_watermark(&self) -> GcWatermark {
+        let open = self.open.keys().chain(self.committing.iter().map(|(txn_id, ..)| txn_id));
+        let transaction = open.copied().min().unwrap_or(self.last_txn_id + 1);
+        let current_snapshot = self.current_snapshot();
+        let snapshots = self
+            .open
+            .values()
+            .flat_map(|it| it.snapshot.iter().chain(&it.saved_snapshot))
+            .chain([&current_snapshot]);
+        let snapshots = snapshots.map(|it| {
+            it.in_progress
+                .iter()
+                .map(|it| it - 1)
+                .min()
+                .unwrap_or(it.last_commit)
+                .min(it.last_commit)
+        });
+        GcWatermark { transaction, commit: snapshots.min().unwrap_or(0) }
     }
 
     /// Wraps reads and writes in a `TxnContext`, and assigns a write ID if the round writes.
-    pub(super) fn within(
+    pub(super) fn attach_context(
         &mut self,
-        number: u64,
-        newest: &Newest,
-        requests: Vec<(usize, Request)>,
-    ) -> Vec<(usize, Request)> {
-        let tide = self.tide();
-        let Some(own) = self.open.get_mut(&number) else { return requests };
-        let snapshot = own.snapshot.clone().unwrap_or_default();
-        let next = own.next;
-        let mut changed = Vec::new();
-        let mut within = |(shard, request): (usize, Request)| {
-            if matches!(request, Request::Prepare(..) | Request::Commit(..)) {
+        txn_id: u64,
+        recheck_rows: &RecheckRows,
+        requests: Vec<(usize, ShardRequest)>,
+    ) -> Vec<(usize, ShardRequest)> {
+        let gc_watermark = self.gc_watermark();
+        let Some(txn) = self.open.get_mut(&txn_id) else { return requests };
+        let snapshot = txn.snapshot.clone().unwrap_or_default();
+        let next_write_id = txn.next_write_id;
+        let mut written_shards = Vec::new();
+        let mut attach_context = |(shard, request): (usize, ShardRequest)| {
+            if matches!(request, ShardRequest::Prepare(..) | ShardRequest::Commit(..)) {
                 return (shard, request);
             }
-            if matches!(request, Request::Change(..)) {
-                changed.push(shard);
+            if matches!(request, ShardRequest::Write(..)) {
+                written_shards.push(shard);
             }
-            let scene = Scene {
-                transaction: number,
+            let context = TxnContext {
+                transaction: txn_id,
                 snapshot: snapshot.clone(),
-                changes: own.changes.get(shard).cloned().unwrap_or_default(),
-                next,
-                newest: newest.clone(),
-                tide,
+                write_ids: txn.write_ids.get(shard).cloned().unwrap_or_default(),
+                next_write_id,
+                recheck_rows: recheck_rows.clone(),
+                watermark: gc_watermark,
             };
-            (shard, Request::Within(Rc::new(scene), Box::new(request)))
+            (shard, ShardRequest::InTransaction(Rc::new(context), Box::new(request)))
         };
-        let requests = requests.into_iter().map(&mut within).collect();
-        if !changed.is_empty() {
-            own.next += 1;
-            changed.into_iter().for_each(|shard| own.changes[shard].push(next));
+        let requests = requests.into_iter().map(&mut attach_context).collect();
+        if !written_shards.is_empty() {
+            txn.next_write_id += 1;
+            written_shards.into_iter().for_each(|shard| txn.write_ids[shard].push(next_write_id));
         }
         requests
     }
 
     /// Returns `Some(deleted)` if a commit invisible to the transaction wrote the row.
-    pub(super) fn changed(&self, number: u64, table: &Rc<str>, row: i64) -> Option<bool> {
-        let (commit, gone) = self.recent.get(&(Rc::clone(table), row))?;
-        let own = self.open.get(&number)?;
+    pub(super) fn changed_since_snapshot(
+        &self,
+        txn_id: u64,
+        table: &Rc<str>,
+        row: i64,
+    ) -> Option<bool> {
+        let (commit, deleted) = self.recent_writes.get(&(Rc::clone(table), row))?;
+        let txn = self.open.get(&txn_id)?;
         // Above READ COMMITTED, foreign key actions also compare against the transaction's own
         // snapshot.
-        let first = own.seen.as_ref().filter(|_| own.level() != Level::ReadCommitted);
-        let snapshot = first.or(own.snapshot.as_ref())?;
-        (!snapshot.sees(*commit)).then_some(*gone)
+        let first =
+            txn.saved_snapshot.as_ref().filter(|_| txn.level() != IsolationLevel::ReadCommitted);
+        let snapshot = first.or(txn.snapshot.as_ref())?;
+        (!snapshot.sees(*commit)).then_some(*deleted)
     }
 
     /// Returns the transaction that is committing a write to the row.
-    pub(super) fn bringing(&self, table: &Rc<str>, row: i64) -> Option<u64> {
-        let has = |own: &Transaction| own.touched.iter().any(|it| it.2 == row && it.1 == *table);
-        let mut deciding = self.deciding.iter().map(|(number, ..)| *number);
-        deciding.find(|number| self.open.get(number).is_some_and(has))
+    pub(super) fn committing_writer(&self, table: &Rc<str>, row: i64) -> Option<u64> {
+        let wrote_row =
+            |txn: &Transaction| txn.written_rows.iter().any(|it| it.2 == row && it.1 == *table);
+        let mut committing = self.committing.iter().map(|(txn_id, ..)| *txn_id);
+        committing.find(|txn_id| self.open.get(txn_id).is_some_and(wrote_row))
     }
 
-    pub(super) fn mark(&mut self, number: u64, name: &str) {
-        let lock = self.locks.mark();
-        if let Some(own) = self.open.get_mut(&number) {
-            own.points.push(Point { name: name.into(), change: own.next, lock });
+    pub(super) fn create_savepoint(&mut self, txn_id: u64, name: &str) {
+        let lock_sequence = self.locks.next_sequence();
+        if let Some(txn) = self.open.get_mut(&txn_id) {
+            txn.savepoints.push(Savepoint {
+                name: name.into(),
+                write_id: txn.next_write_id,
+                lock_sequence,
+            });
         }
     }
 
     /// ROLLBACK TO SAVEPOINT if `roll_back`, otherwise RELEASE SAVEPOINT.
-    pub(super) fn point(&mut self, number: u64, name: &str, goes_back: bool) -> Outcome<()> {
-        let Some(own) = self.open.get_mut(&number) else { return Ok(()) };
-        let Some(at) = own.points.iter().rposition(|point| point.name == name) else {
-            self.fail(number);
-            return Err(Problem::new(format!("savepoint \"{name}\" does not exist")));
+    pub(super) fn unwind_savepoint(
+        &mut self,
+        txn_id: u64,
+        name: &str,
+        roll_back: bool,
+    ) -> SqlResult<()> {
+        let Some(txn) = self.open.get_mut(&txn_id) else { return Ok(()) };
+        let Some(at) = txn.savepoints.iter().rposition(|savepoint| savepoint.name == name) else {
+            self.fail(txn_id);
+            return Err(SqlError::new(format!("savepoint \"{name}\" does not exist")));
         };
-        if !goes_back {
-            own.points.truncate(at);
+        if !roll_back {
+            txn.savepoints.truncate(at);
             return Ok(());
         }
-        own.points.truncate(at + 1);
-        own.failed = false;
-        let Point { change, lock, .. } = own.points[at];
-        own.forget(change);
-        self.locks.release(number, lock);
+        txn.savepoints.truncate(at + 1);
+        txn.failed = false;
+        let Savepoint { write_id, lock_sequence, .. } = txn.savepoints[at];
+        txn.discard_writes_from(write_id);
+        self.locks.release(txn_id, lock_sequence);
         Ok(())
     }
 
     /// Marks the transaction failed, and discards its writes and locks since the last savepoint.
-    pub(super) fn fail(&mut self, number: u64) {
-        let Some(own) = self.open.get_mut(&number) else { return };
-        own.failed = true;
-        let (change, lock) = own.points.last().map_or((0, 0), |it| (it.change, it.lock));
-        own.forget(change);
-        let is_over = own.points.is_empty();
-        self.locks.release(number, lock);
+    pub(super) fn fail(&mut self, txn_id: u64) {
+        let Some(txn) = self.open.get_mut(&txn_id) else { return };
+        txn.failed = true;
+        let (write_id, lock_sequence) =
+            txn.savepoints.last().map_or((0, 0), |it| (it.write_id, it.lock_sequence));
+        txn.discard_writes_from(write_id);
+        let is_over = txn.savepoints.is_empty();
+        self.locks.release(txn_id, lock_sequence);
         if is_over {
-            self.serial.abort(number);
+            self.ssi.abort(txn_id);
         }
     }
 
     /// Removes a transaction and releases its locks. Shards discard its intents lazily.
-    pub(super) fn abort(&mut self, number: u64) {
-        self.open.remove(&number);
-        self.sessions.retain(|_, own| *own != number);
-        self.locks.release(number, 0);
-        self.serial.abort(number);
+    pub(super) fn abort(&mut self, txn_id: u64) {
+        self.open.remove(&txn_id);
+        self.sessions.retain(|_, txn| *txn != txn_id);
+        self.locks.release(txn_id, 0);
+        self.ssi.abort(txn_id);
     }
 
-    pub(super) fn close(&mut self, number: u64) {
-        self.serial.commit(number, self.commits);
-        self.abort(number);
+    pub(super) fn commit_read_only(&mut self, txn_id: u64) {
+        self.ssi.commit(txn_id, self.last_commit);
+        self.abort(txn_id);
     }
 
     /// The commit point: assigns the commit sequence number and returns the commit requests. All
     /// participants must have prepared.
-    pub(super) fn decide(&mut self, number: u64, shards: &[usize]) -> Vec<(usize, Request)> {
-        self.commits += 1;
-        let commit = self.commits;
-        self.deciding.push((number, commit, shards.to_vec()));
-        let tide = self.tide();
-        let request = |shard: &usize| (*shard, Request::Commit(number, commit, tide));
+    pub(super) fn decide_commit(
+        &mut self,
+        txn_id: u64,
+        shards: &[usize],
+    ) -> Vec<(usize, ShardRequest)> {
+        self.last_commit += 1;
+        let commit = self.last_commit;
+        self.committing.push((txn_id, commit, shards.to_vec()));
+        let gc_watermark = self.gc_watermark();
+        let request = |shard: &usize| (*shard, ShardRequest::Commit(txn_id, commit, gc_watermark));
         shards.iter().map(request).collect()
     }
 
     /// Completes a commit that all participants have acknowledged, and returns its deferred
     /// effects.
-    pub(super) fn settle(&mut self, number: u64) -> Vec<(u32, String, Vec<i64>, Queued)> {
-        let at = self.deciding.iter().position(|it| it.0 == number);
-        let commit = at.map(|at| self.deciding.remove(at).1);
+    pub(super) fn finish_commit(
+        &mut self,
+        txn_id: u64,
+    ) -> Vec<(u32, String, Vec<i64>, AsyncIndexDeltas)> {
+        let at = self.committing.iter().position(|it| it.0 == txn_id);
+        let commit = at.map(|at| self.committing.remove(at).1);
         if let Some(commit) = commit {
-            let (behind, now) = (self.serial.commits_behind(number), self.now());
-            self.serial.commit(number, commit);
+            let (out_commits, current_snapshot) =
+                (self.ssi.out_conflict_commits(txn_id), self.current_snapshot());
+            self.ssi.commit(txn_id, commit);
             // A snapshot is unsafe if it misses this transaction but sees one of its out-conflicts.
-            for other in self.open.values_mut().filter(|it| it.awaits.contains(&number)) {
-                if other.snapshot.as_ref().is_some_and(|it| behind.iter().any(|at| it.sees(*at))) {
-                    (other.snapshot, other.awaits) = (Some(now.clone()), self.serial.writers());
+            for other in self.open.values_mut().filter(|it| it.awaited_writers.contains(&txn_id)) {
+                if other
+                    .snapshot
+                    .as_ref()
+                    .is_some_and(|it| out_commits.iter().any(|at| it.sees(*at)))
+                {
+                    (other.snapshot, other.awaited_writers) =
+                        (Some(current_snapshot.clone()), self.ssi.active_writers());
                 }
             }
         }
-        let own = self.open.remove(&number).unwrap_or_default();
-        self.abort(number);
-        let horizon = self.tide().commit;
-        self.recent.retain(|_, (commit, _)| *commit > horizon);
+        let txn = self.open.remove(&txn_id).unwrap_or_default();
+        self.abort(txn_id);
+        let horizon = self.gc_watermark().commit;
+        self.recent_writes.retain(|_, (commit, _)| *commit > horizon);
         if let Some(commit) = commit.filter(|commit| *commit > horizon) {
-            for (_, table, row, gone) in own.touched {
-                self.recent.insert((table, row), (commit, gone));
+            for (_, table, row, deleted) in txn.written_rows {
+                self.recent_writes.insert((table, row), (commit, deleted));
             }
         }
-        own.sizes
+        txn.deferred_effects
     }
 
     #[must_use]
-    pub fn blocking(&self, transaction: Option<u64>) -> Vec<u32> {
-        let Some(number) = transaction else { return Vec::new() };
-        let whom = self.locks.waits_for(number);
-        let others = self.sessions.iter().filter(|(_, other)| whom.contains(other));
+    pub fn blocking_sessions(&self, transaction: Option<u64>) -> Vec<u32> {
+        let Some(txn_id) = transaction else { return Vec::new() };
+        let blockers = self.locks.waits_for(txn_id);
+        let others = self.sessions.iter().filter(|(_, other)| blockers.contains(other));
         others.map(|(session, _)| *session).collect()
     }
 
     /// Aborts all transactions except named prepared and decided ones. Later IDs exceed
     /// `min_txn_id`.
-    pub fn crash(&mut self, next: u64) {
-        let decided = |number: &u64| self.deciding.iter().any(|it| it.0 == *number);
-        let gone = self.open.iter().filter(|(number, it)| it.name.is_none() && !decided(number));
-        let gone: Vec<u64> = gone.map(|(number, _)| *number).collect();
-        gone.into_iter().for_each(|number| self.abort(number));
-        self.last = self.last.max(next);
+    pub fn crash(&mut self, min_txn_id: u64) {
+        let decided = |txn_id: &u64| self.committing.iter().any(|it| it.0 == *txn_id);
+        let aborted = self.open.iter().filter(|(txn_id, it)| it.name.is_none() && !decided(txn_id));
+        let aborted: Vec<u64> = aborted.map(|(txn_id, _)| *txn_id).collect();
+        aborted.into_iter().for_each(|txn_id| self.abort(txn_id));
+        self.last_txn_id = self.last_txn_id.max(min_txn_id);
     }
 
-    pub fn end(&mut self, session: u32) {
-        if let Some(number) = self.sessions.get(&session).copied() {
-            self.abort(number);
+    pub fn abort_session(&mut self, session: u32) {
+        if let Some(txn_id) = self.sessions.get(&session).copied() {
+            self.abort(txn_id);
         }
     }
 
-    pub fn spoil(&mut self, session: u32) {
-        if let Some(number) = self.sessions.get(&session).copied() {
-            self.fail(number);
+    pub fn fail_session(&mut self, session: u32) {
+        if let Some(txn_id) = self.sessions.get(&session).copied() {
+            self.fail(txn_id);
         }
     }
 }

@@ -1,17 +1,17 @@
 //! The write phase of INSERT, UPDATE and DELETE. If several shards are involved, unique keys are
 //! probed before anything is written, so that a violation leaves all shards unchanged.
 
-use super::foreign::Follow;
-use super::global::{Queued, Round, delta, round};
-use super::merge::Merge;
-use super::read::Read;
+use super::foreign_keys::ForeignKeyAction;
+use super::global_index::{AsyncIndexDeltas, RequestRound, index_delta, write_round};
+use super::on_conflict::BoundOnConflict;
+use super::read::QueryExecution;
 use super::{Gateway, Reply};
-use crate::bind::Over;
+use crate::bind::RowProjection;
 use crate::catalog::{Index, Table};
-use crate::parse::statement::{Conflict, IndexScope};
-use crate::problem::{Outcome, Problem};
-use crate::shard::{Answer, Request, Rule};
-use crate::step::Keys;
+use crate::error::{SqlError, SqlResult};
+use crate::executor::KeyInterner;
+use crate::parse::statement::{ConflictResolution, IndexScope};
+use crate::shard::{ShardRequest, ShardResponse, ShardingRule};
 use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::format;
@@ -21,202 +21,222 @@ use alloc::vec::Vec;
 
 /// The rows written by a statement. An update is a delete plus an insert.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Change {
+pub(super) struct RowChanges {
     /// Shard and row ID of each deleted row.
-    pub(super) gone: Vec<(usize, i64)>,
-    pub(super) come: Vec<Row>,
+    pub(super) deleted: Vec<(usize, i64)>,
+    pub(super) inserted: Vec<Row>,
     /// For each inserted row, the `UPDATE ... FROM` values that RETURNING may reference.
-    pub(super) beside: Vec<Row>,
+    pub(super) joined_values: Vec<Row>,
     /// Before images for DELETE; filled only when needed.
-    pub(super) was: Vec<Row>,
+    pub(super) deleted_rows: Vec<Row>,
     /// Before images for UPDATE; filled only when needed.
-    pub(super) old: Vec<Row>,
+    pub(super) before_update: Vec<Row>,
     /// Rows displaced by REPLACE.
     pub(super) replaced: Vec<Row>,
     /// Whether any row may have a new key in a unique index.
-    pub(super) renews: bool,
+    pub(super) writes_unique_keys: bool,
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Wish {
+pub(super) struct WriteOptions {
     /// The default handling of a unique violation.
-    pub(super) conflict: Conflict,
+    pub(super) conflict: ConflictResolution,
     /// An ON CONFLICT clause with a conflict target.
-    pub(super) merge: Option<Rc<Merge>>,
-    pub(super) returning: Option<Rc<Over>>,
+    pub(super) on_conflict: Option<Rc<BoundOnConflict>>,
+    pub(super) returning: Option<Rc<RowProjection>>,
     /// Whether a DELETE reads whole rows instead of only shard keys and row IDs.
-    pub(super) whole: bool,
+    pub(super) full_rows: bool,
 }
 
-pub(super) enum Wrote {
-    Ask(Vec<(usize, Request)>),
+pub(super) enum WriteStep {
+    Send(Vec<(usize, ShardRequest)>),
     /// Run this query and pass its result to `accept_rows`.
-    Read(Box<Read>),
+    Read(Box<QueryExecution>),
     /// Blocked on a lock.
     Wait,
     Done,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Write {
+pub(super) struct WriteExecution {
     pub(super) table: Rc<Table>,
-    pub(super) change: Change,
-    pub(super) wish: Wish,
-    verb: &'static str,
+    pub(super) change: RowChanges,
+    pub(super) options: WriteOptions,
+    command: &'static str,
     pub(super) count: usize,
-    pub(super) phase: Phase,
+    pub(super) phase: WritePhase,
     /// The result of RETURNING.
     returned: Vec<Row>,
-    pub(super) follows: Vec<Follow>,
+    pub(super) foreign_key_actions: Vec<ForeignKeyAction>,
     /// Zero until the write starts locking keys.
-    pub(super) mark: u64,
+    pub(super) first_lock_sequence: u64,
     /// Keys locked by others: position of the new row, position of the index, and blocking
     /// transactions.
-    pub(super) claimed: Vec<(usize, usize, Vec<u64>)>,
+    pub(super) contended_keys: Vec<(usize, usize, Vec<u64>)>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Phase {
+pub(super) enum WritePhase {
     Begin,
     /// Awaiting ON CONFLICT probes, given as shard and index position.
-    Meet(Vec<(usize, usize)>),
+    ProbeArbiters(Vec<(usize, usize)>),
     /// Evaluating DO UPDATE. Each conflict has the new row's position, a shard and the existing
     /// row.
-    Merge(Vec<(usize, usize, Row)>),
-    Return,
+    EvalOnConflict(Vec<(usize, usize, Row)>),
+    EvalReturning,
     /// Awaiting uniqueness probes, given as shard and index position.
-    Find(Vec<(usize, usize)>),
+    ProbeUnique(Vec<(usize, usize)>),
     /// Awaiting writes. Holds row count changes per shard, remaining global index rounds, and ASYNC
     /// index changes.
-    Change(Vec<i64>, Vec<Round>, Queued),
+    Apply(Vec<i64>, Vec<RequestRound>, AsyncIndexDeltas),
 }
 
-impl Write {
-    pub(super) fn new(table: Rc<Table>, change: Change, wish: Wish, verb: &'static str) -> Self {
-        let count = change.come.len().max(change.gone.len());
+impl WriteExecution {
+    pub(super) fn new(
+        table: Rc<Table>,
+        change: RowChanges,
+        options: WriteOptions,
+        command: &'static str,
+    ) -> Self {
+        let count = change.inserted.len().max(change.deleted.len());
         Self {
             table,
             change,
-            wish,
-            verb,
+            options,
+            command,
             count,
-            phase: Phase::Begin,
+            phase: WritePhase::Begin,
             returned: Vec::new(),
-            follows: Vec::new(),
-            mark: 0,
-            claimed: Vec::new(),
+            foreign_key_actions: Vec::new(),
+            first_lock_sequence: 0,
+            contended_keys: Vec::new(),
         }
     }
 
     pub(super) fn reply(&mut self) -> Reply {
-        let columns = self.wish.returning.as_ref().map_or_else(Vec::new, |it| it.names.clone());
+        let columns = self.options.returning.as_ref().map_or_else(Vec::new, |it| it.names.clone());
         let rows = core::mem::take(&mut self.returned);
-        let done = format!("{} {}", self.verb, self.count);
-        Reply { columns, rows, done, ..Reply::default() }
+        let command_tag = format!("{} {}", self.command, self.count);
+        Reply { columns, rows, command_tag, ..Reply::default() }
     }
 
     /// Advances with the responses to the last round.
-    pub(super) fn next(&mut self, gateway: &mut Gateway, answers: Vec<Answer>) -> Outcome<Wrote> {
-        match core::mem::replace(&mut self.phase, Phase::Begin) {
-            Phase::Begin => {
-                if self.change.come.is_empty() && self.change.gone.is_empty() {
-                    return Ok(Wrote::Done);
+    pub(super) fn advance(
+        &mut self,
+        gateway: &mut Gateway,
+        responses: Vec<ShardResponse>,
+    ) -> SqlResult<WriteStep> {
+        match core::mem::replace(&mut self.phase, WritePhase::Begin) {
+            WritePhase::Begin => {
+                if self.change.inserted.is_empty() && self.change.deleted.is_empty() {
+                    return Ok(WriteStep::Done);
                 }
-                let Change { gone, come, old, was, .. } = &self.change;
-                let is_unknown = gone.len() > old.len().max(was.len());
-                gateway.watch(&self.table.name, &[come, old, was], is_unknown)?;
-                self.claim(gateway);
-                if let Some(merge) = &self.wish.merge {
-                    let arbiters = merge.arbiters.clone();
-                    let (requests, asked) = self.finds(gateway, &arbiters);
-                    self.phase = Phase::Meet(asked);
+                let RowChanges { deleted, inserted, before_update, deleted_rows, .. } =
+                    &self.change;
+                let is_unknown = deleted.len() > before_update.len().max(deleted_rows.len());
+                gateway.track_ssi_writes(
+                    &self.table.name,
+                    &[inserted, before_update, deleted_rows],
+                    is_unknown,
+                )?;
+                self.lock_unique_keys(gateway);
+                if let Some(on_conflict) = &self.options.on_conflict {
+                    let arbiters = on_conflict.arbiters.clone();
+                    let (requests, probes) = self.probe_requests(gateway, &arbiters);
+                    self.phase = WritePhase::ProbeArbiters(probes);
                     if requests.is_empty() {
-                        return self.next(gateway, Vec::new());
+                        return self.advance(gateway, Vec::new());
                     }
-                    return Ok(Wrote::Ask(requests));
+                    return Ok(WriteStep::Send(requests));
                 }
-                if self.is_settled_there(gateway) {
-                    return self.settled(gateway);
+                if self.can_skip_probes(gateway) {
+                    return self.begin_apply(gateway);
                 }
                 let unique = self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
                 let unique: Vec<usize> = unique.map(|(at, _)| at).collect();
-                let (requests, asked) = self.finds(gateway, &unique);
+                let (requests, probes) = self.probe_requests(gateway, &unique);
                 if requests.is_empty() {
-                    return self.settled(gateway);
+                    return self.begin_apply(gateway);
                 }
-                self.phase = Phase::Find(asked);
-                Ok(Wrote::Ask(requests))
+                self.phase = WritePhase::ProbeUnique(probes);
+                Ok(WriteStep::Send(requests))
             }
-            Phase::Find(asked) => {
-                if !self.is_free(gateway, &asked, &answers)? {
-                    return Ok(Wrote::Wait);
+            WritePhase::ProbeUnique(probes) => {
+                if !self.check_key_locks(gateway, &probes, &responses)? {
+                    return Ok(WriteStep::Wait);
                 }
-                self.settle(&asked, answers)?;
-                self.unclaim(gateway);
-                self.settled(gateway)
+                self.resolve_conflicts(&probes, responses)?;
+                self.release_skipped_keys(gateway);
+                self.begin_apply(gateway)
             }
-            Phase::Meet(asked) => {
-                if !self.is_free(gateway, &asked, &answers)? {
-                    return Ok(Wrote::Wait);
+            WritePhase::ProbeArbiters(probes) => {
+                if !self.check_key_locks(gateway, &probes, &responses)? {
+                    return Ok(WriteStep::Wait);
                 }
-                match self.meet(gateway, &asked, answers)? {
-                    Some(wrote) => Ok(wrote),
-                    None => self.next(gateway, Vec::new()),
+                match self.match_conflicts(gateway, &probes, responses)? {
+                    Some(step) => Ok(step),
+                    None => self.advance(gateway, Vec::new()),
                 }
             }
-            Phase::Merge(_) => Err(Problem::new("rows that meet were not worked out")),
-            Phase::Return => Ok(Wrote::Ask(self.changes(gateway))),
-            Phase::Change(more, mut rounds, queued) => {
-                for answer in answers {
-                    if let Answer::Failed(problem) = answer {
-                        return Err(problem);
+            WritePhase::EvalOnConflict(_) => {
+                Err(SqlError::new("rows that meet were not worked out"))
+            }
+            WritePhase::EvalReturning => Ok(WriteStep::Send(self.write_requests(gateway))),
+            WritePhase::Apply(size_delta, mut rounds, queued) => {
+                for response in responses {
+                    if let ShardResponse::Failed(error) = response {
+                        return Err(error);
                     }
                 }
                 if let Some(requests) = rounds.pop() {
-                    self.phase = Phase::Change(more, rounds, queued);
-                    return Ok(Wrote::Ask(requests));
+                    self.phase = WritePhase::Apply(size_delta, rounds, queued);
+                    return Ok(WriteStep::Send(requests));
                 }
-                if let Some(own) = gateway.own() {
-                    own.grow(self.table.name.clone(), more, queued);
-                    return Ok(Wrote::Done);
+                if let Some(txn) = gateway.current_transaction_mut() {
+                    txn.defer_effects(self.table.name.clone(), size_delta, queued);
+                    return Ok(WriteStep::Done);
                 }
-                gateway.enqueue(queued);
+                gateway.enqueue_index_deltas(queued);
                 let sizes = gateway
                     .sizes
                     .entry(self.table.name.clone())
-                    .or_insert_with(|| vec![0; more.len()]);
-                for (size, more) in sizes.iter_mut().zip(more) {
-                    *size = size.saturating_add_signed(more);
+                    .or_insert_with(|| vec![0; size_delta.len()]);
+                for (size, size_delta) in sizes.iter_mut().zip(size_delta) {
+                    *size = size.saturating_add_signed(size_delta);
                 }
-                Ok(Wrote::Done)
+                Ok(WriteStep::Done)
             }
         }
     }
 
     /// Evaluates RETURNING before writing, so that its subqueries see the old state and an error
     /// changes nothing.
-    fn settled(&mut self, gateway: &mut Gateway) -> Outcome<Wrote> {
-        let Some(returning) = self.wish.returning.clone() else {
-            return Ok(Wrote::Ask(self.changes(gateway)));
+    fn begin_apply(&mut self, gateway: &mut Gateway) -> SqlResult<WriteStep> {
+        let Some(returning) = self.options.returning.clone() else {
+            return Ok(WriteStep::Send(self.write_requests(gateway)));
         };
-        self.phase = Phase::Return;
-        let Change { come, beside, was, .. } = &self.change;
-        let rows = match self.verb {
-            "DELETE" => gateway.over(&returning, was)?,
-            _ if beside.iter().all(|it| it.is_empty()) => gateway.over(&returning, come)?,
+        self.phase = WritePhase::EvalReturning;
+        let RowChanges { inserted, joined_values, deleted_rows, .. } = &self.change;
+        let rows = match self.command {
+            "DELETE" => gateway.plan_projection(&returning, deleted_rows)?,
+            _ if joined_values.iter().all(|it| it.is_empty()) => {
+                gateway.plan_projection(&returning, inserted)?
+            }
             _ => {
-                let both = come.iter().zip(beside);
+                let both = inserted.iter().zip(joined_values);
                 let both = both.map(|(one, other)| one.iter().chain(&**other).cloned().collect());
-                gateway.over(&returning, &both.collect::<Vec<Row>>())?
+                gateway.plan_projection(&returning, &both.collect::<Vec<Row>>())?
             }
         };
-        Ok(Wrote::Read(rows.into()))
+        Ok(WriteStep::Read(rows.into()))
     }
 
     /// Accepts the result of a `WriteStep::Read`.
-    pub(super) fn take(&mut self, gateway: &Gateway, rows: Vec<Row>) -> Outcome<()> {
-        match core::mem::replace(&mut self.phase, Phase::Return) {
-            Phase::Merge(met) => self.merge(gateway, &met, &rows),
+    pub(super) fn accept_rows(&mut self, gateway: &Gateway, rows: Vec<Row>) -> SqlResult<()> {
+        match core::mem::replace(&mut self.phase, WritePhase::EvalReturning) {
+            WritePhase::EvalOnConflict(conflicts) => {
+                self.apply_on_conflict(gateway, &conflicts, &rows)
+            }
             _ => {
                 self.returned = rows;
                 Ok(())
@@ -225,192 +245,210 @@ impl Write {
     }
 
     fn is_reference(&self) -> bool {
-        self.table.sharding.rule == Rule::Reference
+        self.table.sharding.rule == ShardingRule::Reference
     }
 
     fn shard(&self, gateway: &Gateway, row: &Row) -> usize {
-        gateway.shard(&self.table, row)
+        gateway.shard_of(&self.table, row)
     }
 
     /// Whether rows with equal keys in the index are on the same shard.
     fn is_local(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
             || self.is_reference()
-            || index.entries.is_none()
+            || index.backing_table.is_none()
                 && self.table.sharding.columns.iter().all(|at| index.columns.contains(at))
     }
 
     /// Whether the shards' local uniqueness checks suffice and cannot disagree.
-    fn is_settled_there(&self, gateway: &Gateway) -> bool {
+    fn can_skip_probes(&self, gateway: &Gateway) -> bool {
         let unique = self.table.indexes.iter().filter(|it| it.unique);
         let mut unique = unique.peekable();
-        if self.wish.conflict != Conflict::Fail {
+        if self.options.conflict != ConflictResolution::Fail {
             return false;
         }
-        if gateway.current.is_some() {
+        if gateway.current_txn.is_some() {
             // Concurrent transactions may be modifying conflicting rows, so new keys must be
             // probed.
-            return !self.change.renews;
+            return !self.change.writes_unique_keys;
         }
-        let come = self.change.come.iter().map(|row| self.shard(gateway, row));
-        let mut shards = come.chain(self.change.gone.iter().map(|it| it.0));
+        let inserted = self.change.inserted.iter().map(|row| self.shard(gateway, row));
+        let mut shards = inserted.chain(self.change.deleted.iter().map(|it| it.0));
         let first = shards.next();
-        let is_one = self.is_reference() || shards.all(|it| Some(it) == first);
-        unique.peek().is_none() || is_one && unique.all(|it| self.is_local(gateway, it))
+        let is_single_shard = self.is_reference() || shards.all(|it| Some(it) == first);
+        unique.peek().is_none() || is_single_shard && unique.all(|it| self.is_local(gateway, it))
     }
 
     /// Builds lookups of the new rows' keys in `indexes`. Also returns each request's shard and
     /// index.
     #[expect(clippy::type_complexity, reason = "both go into one place only")]
-    fn finds(
+    fn probe_requests(
         &self,
         gateway: &Gateway,
         indexes: &[usize],
-    ) -> (Vec<(usize, Request)>, Vec<(usize, usize)>) {
-        let (mut requests, mut asked) = (Vec::new(), Vec::new());
+    ) -> (Vec<(usize, ShardRequest)>, Vec<(usize, usize)>) {
+        let (mut requests, mut probes) = (Vec::new(), Vec::new());
         for at in indexes.iter().copied() {
             let index = &self.table.indexes[at];
             // A global index entry proves a conflict, but updating or replacing needs the base row.
-            let needs_rows = self.wish.conflict == Conflict::Replace
-                || self.wish.merge.as_ref().is_some_and(|it| it.changes());
-            let entries = index.entries.as_ref().filter(|_| !needs_rows);
-            let mut wanted: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
-            for row in &self.change.come {
+            let needs_rows = self.options.conflict == ConflictResolution::Replace
+                || self.options.on_conflict.as_ref().is_some_and(|it| it.is_do_update());
+            let entries = index.backing_table.as_ref().filter(|_| !needs_rows);
+            let mut keys_by_shard: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
+            for row in &self.change.inserted {
                 let key: Row = index.key(row).into();
                 // NULL keys never conflict.
                 if key.iter().any(Value::is_null) {
                     continue;
                 }
                 if let Some(entries) = entries {
-                    wanted[gateway.shard(entries, row)].push(key);
+                    keys_by_shard[gateway.shard_of(entries, row)].push(key);
                 } else if self.is_local(gateway, index) {
-                    wanted[self.shard(gateway, row)].push(key);
+                    keys_by_shard[self.shard(gateway, row)].push(key);
                 } else {
-                    wanted.iter_mut().for_each(|it| it.push(Rc::clone(&key)));
+                    keys_by_shard.iter_mut().for_each(|it| it.push(Rc::clone(&key)));
                 }
             }
-            for (shard, keys) in wanted.into_iter().enumerate().filter(|(_, it)| !it.is_empty()) {
-                asked.push((shard, at));
+            for (shard, keys) in
+                keys_by_shard.into_iter().enumerate().filter(|(_, it)| !it.is_empty())
+            {
+                probes.push((shard, at));
                 let (table, at) = entries.map_or((&self.table, at), |it| (it, 0));
-                requests.push((shard, Request::Find(table.name.clone(), at, keys)));
+                requests.push((shard, ShardRequest::Probe(table.name.clone(), at, keys)));
             }
         }
-        (requests, asked)
+        (requests, probes)
     }
 
     /// Fails, skips or replaces on duplicate keys, both against existing rows and among the new
     /// ones.
-    fn settle(&mut self, asked: &[(usize, usize)], answers: Vec<Answer>) -> Outcome<()> {
+    fn resolve_conflicts(
+        &mut self,
+        probes: &[(usize, usize)],
+        responses: Vec<ShardResponse>,
+    ) -> SqlResult<()> {
         let table = Rc::clone(&self.table);
         let last = table.columns.len();
         // For each index, the keys that stay taken.
-        let mut taken: Vec<Keys> = table.indexes.iter().map(|_| Keys::default()).collect();
-        let mut going = Keys::default();
-        for (_, number) in &self.change.gone {
-            going.enter(&[Value::Integer(*number)]);
+        let mut taken: Vec<KeyInterner> =
+            table.indexes.iter().map(|_| KeyInterner::default()).collect();
+        let mut deleted_ids = KeyInterner::default();
+        for (_, number) in &self.change.deleted {
+            deleted_ids.intern(&[Value::Integer(*number)]);
         }
-        for ((shard, at), answer) in asked.iter().zip(answers) {
-            let rows = match answer {
-                Answer::Rows(rows) => rows,
-                Answer::Failed(problem) => return Err(problem),
-                Answer::Done | Answer::Groups(_) => {
-                    return Err(Problem::new("a shard did not say what it found"));
+        for ((shard, at), response) in probes.iter().zip(responses) {
+            let rows = match response {
+                ShardResponse::Rows(rows) => rows,
+                ShardResponse::Failed(error) => return Err(error),
+                ShardResponse::Done | ShardResponse::Groups(_) => {
+                    return Err(SqlError::new("a shard did not say what it found"));
                 }
             };
             for row in rows {
                 let number = &row[last..=last];
-                if going.find(number).is_some() {
+                if deleted_ids.find(number).is_some() {
                     continue;
                 }
-                if self.wish.conflict == Conflict::Replace {
-                    going.enter(number);
+                if self.options.conflict == ConflictResolution::Replace {
+                    deleted_ids.intern(number);
                     if let Value::Integer(number) = row[last] {
-                        self.change.gone.push((*shard, number));
+                        self.change.deleted.push((*shard, number));
                         self.change.replaced.push(row);
                     }
                 } else {
-                    taken[*at].enter(&table.indexes[*at].key(&row));
+                    taken[*at].intern(&table.indexes[*at].key(&row));
                 }
             }
         }
-        let mut come: Vec<Option<Row>> = Vec::with_capacity(self.change.come.len());
+        let mut inserted: Vec<Option<Row>> = Vec::with_capacity(self.change.inserted.len());
         // For each index, which of the new rows has a key.
-        let mut own: Vec<(Keys, Vec<usize>)> =
+        let mut new_keys: Vec<(KeyInterner, Vec<usize>)> =
             table.indexes.iter().map(|_| Default::default()).collect();
-        'rows: for row in core::mem::take(&mut self.change.come) {
+        'rows: for row in core::mem::take(&mut self.change.inserted) {
             let unique = || table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
             let keys: Vec<(usize, Vec<Value>)> = unique()
                 .map(|(at, index)| (at, index.key(&row)))
                 .filter(|(_, key)| !key.iter().any(Value::is_null))
                 .collect();
             for (at, key) in &keys {
-                let earlier = own[*at].0.find(key).map(|number| own[*at].1[number]);
-                let earlier = earlier.filter(|it| come[*it].is_some());
+                let earlier = new_keys[*at].0.find(key).map(|number| new_keys[*at].1[number]);
+                let earlier = earlier.filter(|it| inserted[*it].is_some());
                 if taken[*at].find(key).is_none() && earlier.is_none() {
                     continue;
                 }
-                match self.wish.conflict {
-                    Conflict::Fail => return Err(table.taken(&table.indexes[*at], key)),
-                    Conflict::Ignore => continue 'rows,
-                    Conflict::Replace => {
+                match self.options.conflict {
+                    ConflictResolution::Fail => {
+                        return Err(table.unique_violation(&table.indexes[*at], key));
+                    }
+                    ConflictResolution::Ignore => continue 'rows,
+                    ConflictResolution::Replace => {
                         if let Some(earlier) = earlier {
-                            come[earlier] = None;
+                            inserted[earlier] = None;
                         }
                     }
                 }
             }
             for (at, key) in &keys {
-                let (known, places) = &mut own[*at];
-                let (number, is_new) = known.enter(key);
-                if is_new { places.push(come.len()) } else { places[number] = come.len() }
+                let (seen, positions) = &mut new_keys[*at];
+                let (number, is_new) = seen.intern(key);
+                if is_new {
+                    positions.push(inserted.len())
+                } else {
+                    positions[number] = inserted.len()
+                }
             }
-            come.push(Some(row));
+            inserted.push(Some(row));
         }
-        self.change.come = come.into_iter().flatten().collect();
-        if self.verb == "INSERT" {
-            self.count = self.change.come.len();
+        self.change.inserted = inserted.into_iter().flatten().collect();
+        if self.command == "INSERT" {
+            self.count = self.change.inserted.len();
         }
         Ok(())
     }
 
-    fn changes(&mut self, gateway: &mut Gateway) -> Vec<(usize, Request)> {
+    fn write_requests(&mut self, gateway: &mut Gateway) -> Vec<(usize, ShardRequest)> {
         let shards = gateway.settings.shards;
-        if gateway.current.is_some() && gateway.catalog.is_linked(&self.table.name) {
-            self.follows = gateway.follows(&self.table, &self.change, self.verb);
+        if gateway.current_txn.is_some() && gateway.catalog.has_foreign_key_links(&self.table.name)
+        {
+            self.foreign_key_actions =
+                gateway.foreign_key_actions(&self.table, &self.change, self.command);
         }
-        if let Some(own) = gateway.own() {
-            let gone = self.change.gone.iter().map(|(_, number)| (*number, true));
-            let come = self.change.come.iter().filter_map(|row| row.last());
-            let come = come.map(|it| (super::change::number(it), false));
-            own.touch(&self.table.name, gone.chain(come));
+        if let Some(txn) = gateway.current_transaction_mut() {
+            let deleted = self.change.deleted.iter().map(|(_, number)| (*number, true));
+            let inserted = self.change.inserted.iter().filter_map(|row| row.last());
+            let inserted = inserted.map(|it| (super::dml::as_row_id(it), false));
+            txn.record_written_rows(&self.table.name, deleted.chain(inserted));
         }
-        let mut each: Vec<(Vec<i64>, Vec<Row>)> = vec![Default::default(); shards];
+        let mut per_shard: Vec<(Vec<i64>, Vec<Row>)> = vec![Default::default(); shards];
         let change = core::mem::take(&mut self.change);
-        gateway.statistics.entry(self.table.name.clone()).or_default().see(&change.come);
+        gateway.statistics.entry(self.table.name.clone()).or_default().observe(&change.inserted);
         let (mut rounds, mut queued) = (Vec::new(), Vec::new());
         for index in &self.table.indexes {
-            let Some(entries) = &index.entries else { continue };
-            let delta = delta(&self.table, index, &change);
+            let Some(entries) = &index.backing_table else { continue };
+            let delta = index_delta(&self.table, index, &change);
             if index.scope == IndexScope::Async {
                 queued.push((index.name.clone(), delta));
             } else {
-                rounds.push(gateway.apply(entries, &delta));
+                rounds.push(gateway.index_write_round(entries, &delta));
             }
         }
         rounds.retain(|it| !it.is_empty());
         if self.is_reference() {
-            let gone: Vec<i64> = change.gone.iter().map(|it| it.1).collect();
-            each = vec![(gone, change.come); shards];
+            let deleted: Vec<i64> = change.deleted.iter().map(|it| it.1).collect();
+            per_shard = vec![(deleted, change.inserted); shards];
         } else {
-            for (shard, number) in change.gone {
-                each[shard].0.push(number);
+            for (shard, number) in change.deleted {
+                per_shard[shard].0.push(number);
             }
-            for row in change.come {
-                each[self.shard(gateway, &row)].1.push(row);
+            for row in change.inserted {
+                per_shard[self.shard(gateway, &row)].1.push(row);
             }
         }
-        let more = each.iter().map(|(gone, come)| come.len() as i64 - gone.len() as i64).collect();
-        self.phase = Phase::Change(more, rounds, queued);
-        round(&self.table, each)
+        let size_delta = per_shard
+            .iter()
+            .map(|(deleted, inserted)| inserted.len() as i64 - deleted.len() as i64)
+            .collect();
+        self.phase = WritePhase::Apply(size_delta, rounds, queued);
+        write_round(&self.table, per_shard)
     }
 }

@@ -4,8 +4,8 @@
 //! rather than deep. The parser bounds each expression's height, which lets later passes recurse
 //! safely.
 
-use crate::operator::Infix;
-use crate::problem::Span;
+use crate::error::Span;
+use crate::operator::BinaryOp;
 use crate::value::{Type, Value};
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 
 /// An identifier, folded to lower case unless quoted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Name {
+pub struct Ident {
     pub text: String,
     pub span: Span,
 }
@@ -30,32 +30,32 @@ pub struct Expr {
 pub enum ExprKind {
     Literal(Value),
     /// Optional table qualifier, column name.
-    Column(Option<Name>, Name),
+    Column(Option<Ident>, Ident),
     /// Left-associative operators of equal precedence.
-    Chain(Box<Expr>, Vec<(Infix, Expr)>),
-    All(Vec<Expr>),
-    Any(Vec<Expr>),
+    Chain(Box<Expr>, Vec<(BinaryOp, Expr)>),
+    And(Vec<Expr>),
+    Or(Vec<Expr>),
     Not(Box<Expr>),
     Negate(Box<Expr>),
-    Invert(Box<Expr>),
+    BitNot(Box<Expr>),
     /// `IS [NOT] NULL`. Here and below, the last `bool` means negated.
     IsNull(Box<Expr>, bool),
     /// `IS [NOT] TRUE` or `FALSE`: operand, truth value, negated.
     IsTruth(Box<Expr>, bool, bool),
     /// `IS [NOT] DISTINCT FROM`.
-    Distinct(Box<(Expr, Expr)>, bool),
+    IsDistinct(Box<(Expr, Expr)>, bool),
     /// Operand, lower bound, upper bound.
     Between(Box<(Expr, Expr, Expr)>, bool),
-    In(Box<Expr>, Vec<Expr>, bool),
-    InQuery(Box<Expr>, Box<Query>, bool),
+    InList(Box<Expr>, Vec<Expr>, bool),
+    InSubquery(Box<Expr>, Box<Query>, bool),
     /// `[NOT]` LIKE: text, pattern, escape.
-    Like(Box<(Expr, Expr, Option<Expr>)>, Like),
+    Like(Box<(Expr, Expr, Option<Expr>)>, LikeOptions),
     /// CASE: operand, pairs of WHEN and THEN, ELSE.
     Case(Option<Box<Expr>>, Vec<(Expr, Expr)>, Option<Box<Expr>>),
     Cast(Box<Expr>, Type),
-    Call(Box<Call>),
+    Call(Box<FunctionCall>),
     /// A scalar subquery.
-    Query(Box<Query>),
+    Subquery(Box<Query>),
     Exists(Box<Query>),
     /// A row constructor, valid only in comparisons.
     Row(Vec<Expr>),
@@ -64,30 +64,30 @@ pub enum ExprKind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Like {
+pub struct LikeOptions {
     pub negated: bool,
     /// ILIKE, or SQLite's LIKE.
-    pub any_case: bool,
+    pub case_insensitive: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Call {
-    pub name: Name,
+pub struct FunctionCall {
+    pub name: Ident,
     pub arguments: Vec<Expr>,
     /// True for `count(*)`.
     pub star: bool,
     pub distinct: bool,
     /// FILTER (WHERE …).
     pub filter: Option<Expr>,
-    pub over: Option<Window>,
+    pub over: Option<WindowSpec>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Window {
+pub struct WindowSpec {
     /// The referenced named window; the flag is true for `OVER w` and false for `OVER (w)`.
-    pub base: Option<(Name, bool)>,
-    pub partition: Vec<Expr>,
-    pub order: Vec<Order>,
+    pub base: Option<(Ident, bool)>,
+    pub partition_by: Vec<Expr>,
+    pub order_by: Vec<OrderByExpr>,
     pub frame: Option<Frame>,
 }
 
@@ -96,9 +96,9 @@ pub struct Window {
 pub struct Frame {
     pub span: Span,
     pub unit: FrameUnit,
-    pub from: Edge<Expr>,
-    pub to: Edge<Expr>,
-    pub without: Without,
+    pub start: FrameBound<Expr>,
+    pub end: FrameBound<Expr>,
+    pub exclusion: FrameExclusion,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,19 +111,19 @@ pub enum FrameUnit {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Edge<T> {
-    First,
-    Before(T),
-    Here,
-    After(T),
-    Last,
+pub enum FrameBound<T> {
+    UnboundedPreceding,
+    Preceding(T),
+    CurrentRow,
+    Following(T),
+    UnboundedFollowing,
 }
 
 /// The EXCLUDE clause of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Without {
-    Nothing,
-    Row,
+pub enum FrameExclusion {
+    NoOthers,
+    CurrentRow,
     /// The current row and its peers.
     Group,
     /// The peers of the current row only.
@@ -132,29 +132,29 @@ pub enum Without {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Query {
-    pub with: Vec<Named>,
-    pub first: Part,
+    pub with: Vec<Cte>,
+    pub first: QueryTerm,
     /// Set operations, in source order.
-    pub rest: Vec<(SetOperator, Part)>,
-    pub order: Vec<Order>,
+    pub rest: Vec<(SetOperator, QueryTerm)>,
+    pub order_by: Vec<OrderByExpr>,
     pub limit: Option<Expr>,
     pub offset: Option<Expr>,
-    pub locks: Vec<Locking>,
+    pub locks: Vec<LockingClause>,
 }
 
 /// FOR UPDATE, FOR SHARE and their variants. Locks last until the transaction ends.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Locking {
+pub struct LockingClause {
     pub span: Span,
-    pub strength: Strength,
+    pub strength: LockStrength,
     /// The OF list; empty means all tables.
-    pub of: Vec<Name>,
-    pub busy: Busy,
+    pub tables: Vec<Ident>,
+    pub wait_policy: LockWaitPolicy,
 }
 
 /// PostgreSQL's row lock modes, weakest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Strength {
+pub enum LockStrength {
     /// Blocks only deletes and key updates.
     KeyShare,
     /// Blocks all writers.
@@ -167,19 +167,19 @@ pub enum Strength {
 
 /// Behaviour when a row is locked by another transaction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Busy {
+pub enum LockWaitPolicy {
     #[default]
     Wait,
-    Fail,
-    Skip,
+    NoWait,
+    SkipLocked,
 }
 
 /// A common table expression.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Named {
-    pub name: Name,
+pub struct Cte {
+    pub name: Ident,
     /// Column aliases; may be empty.
-    pub columns: Vec<Name>,
+    pub columns: Vec<Ident>,
     pub query: Query,
     /// Declared under WITH RECURSIVE.
     pub recursive: bool,
@@ -201,7 +201,7 @@ pub enum SetKind {
 
 /// An operand of UNION, EXCEPT or INTERSECT.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Part {
+pub enum QueryTerm {
     Select(Box<Select>),
     Values(Vec<Vec<Expr>>, Span),
     /// A query in parentheses.
@@ -212,37 +212,37 @@ pub enum Part {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Select {
     pub distinct: bool,
-    pub first_of: Vec<Expr>,
-    pub items: Vec<Item>,
-    pub from: Vec<From>,
+    pub distinct_on: Vec<Expr>,
+    pub items: Vec<SelectItem>,
+    pub from: Vec<TableWithJoins>,
     /// WHERE.
     pub filter: Option<Expr>,
-    pub group: Vec<Expr>,
+    pub group_by: Vec<Expr>,
     pub having: Option<Expr>,
     /// The WINDOW clause.
-    pub windows: Vec<(Name, Window)>,
+    pub windows: Vec<(Ident, WindowSpec)>,
     pub span: Span,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Item {
+pub enum SelectItem {
     /// `*` or `table.*`.
-    Star(Option<Name>, Span),
+    Star(Option<Ident>, Span),
     /// An expression and its alias.
-    Expr(Expr, Option<Name>),
+    Expr(Expr, Option<Ident>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct From {
-    pub first: Source,
+pub struct TableWithJoins {
+    pub first: TableRef,
     pub joins: Vec<Join>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Join {
     pub kind: JoinKind,
-    pub source: Source,
-    pub on: On,
+    pub source: TableRef,
+    pub on: JoinConstraint,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -254,37 +254,37 @@ pub enum JoinKind {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum On {
-    Nothing,
-    Condition(Expr),
-    Using(Vec<Name>),
+pub enum JoinConstraint {
+    Cross,
+    On(Expr),
+    Using(Vec<Ident>),
     Natural,
 }
 
 /// An item of the FROM clause.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Source {
-    pub kind: SourceKind,
-    pub alias: Option<Name>,
+pub struct TableRef {
+    pub kind: TableRefKind,
+    pub alias: Option<Ident>,
     /// Column aliases.
-    pub columns: Vec<Name>,
+    pub columns: Vec<Ident>,
     pub lateral: bool,
     pub span: Span,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum SourceKind {
+pub enum TableRefKind {
     /// A table, view or CTE.
-    Named(Name),
-    Query(Box<Query>),
-    Joined(Box<From>),
+    Named(Ident),
+    Subquery(Box<Query>),
+    NestedJoin(Box<TableWithJoins>),
     /// A set-returning function.
-    Function(Name, Vec<Expr>),
+    Function(Ident, Vec<Expr>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Order {
-    pub by: Expr,
+pub struct OrderByExpr {
+    pub expr: Expr,
     pub descending: bool,
     /// `None` selects the dialect's default.
     pub nulls_first: Option<bool>,

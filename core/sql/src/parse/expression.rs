@@ -1,11 +1,11 @@
 //! Pratt parser for operators. A higher precedence binds tighter.
 
 use super::Parser;
-use super::ast::{Expr, ExprKind, Like};
-use super::lexer::Kind;
-use crate::limit;
-use crate::operator::{Comparison, Infix};
-use crate::problem::{Outcome, Problem, Span};
+use super::ast::{Expr, ExprKind, LikeOptions};
+use super::lexer::TokenKind;
+use crate::error::{Span, SqlError, SqlResult};
+use crate::limits;
+use crate::operator::{BinaryOp, Comparison};
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -15,127 +15,135 @@ use alloc::vec::Vec;
 enum Operator {
     Or,
     And,
-    Infix(Infix),
+    Infix(BinaryOp),
     Is,
     In,
     Between,
-    Like { any_case: bool },
+    Like { case_insensitive: bool },
     IsNull,
     NotNull,
     Cast,
     Collate,
 }
 
-const NOT: u8 = 3;
-const SIGN: u8 = 10;
+const NOT_PRECEDENCE: u8 = 3;
+const UNARY_PRECEDENCE: u8 = 10;
 
 impl Parser<'_> {
-    pub(super) fn expression(&mut self) -> Outcome<Expr> {
-        self.above(0)
+    pub(super) fn parse_expr(&mut self) -> SqlResult<Expr> {
+        self.parse_subexpr(0)
     }
 
     /// Parses an expression that stops before AND and OR.
-    pub(super) fn operand(&mut self) -> Outcome<Expr> {
-        self.above(NOT)
+    pub(super) fn parse_and_operand(&mut self) -> SqlResult<Expr> {
+        self.parse_subexpr(NOT_PRECEDENCE)
     }
 
     /// Parses a primary expression with signs and casts, such as a DEFAULT value.
-    pub(super) fn signed_operand(&mut self) -> Outcome<Expr> {
-        self.above(SIGN)
+    pub(super) fn parse_unary(&mut self) -> SqlResult<Expr> {
+        self.parse_subexpr(UNARY_PRECEDENCE)
     }
 
-    fn above(&mut self, least: u8) -> Outcome<Expr> {
-        self.enter()?;
-        let mut left = self.prefix()?;
+    fn parse_subexpr(&mut self, min_precedence: u8) -> SqlResult<Expr> {
+        self.enter_nested()?;
+        let mut left = self.parse_prefix()?;
         // Precedence of `left` if it is a chain built by this loop, otherwise 0.
-        let mut chained = 0;
-        while let Some((operator, negated, rank)) = self.operator() {
-            if rank < least {
+        let mut chain_precedence = 0;
+        while let Some((operator, negated, precedence)) = self.peek_operator() {
+            if precedence < min_precedence {
                 break;
             }
-            self.at += 1 + usize::from(negated);
-            left = self.join(left, operator, negated, rank, &mut chained)?;
+            self.pos += 1 + usize::from(negated);
+            left = self.parse_infix(left, operator, negated, precedence, &mut chain_precedence)?;
         }
         self.depth -= 1;
         Ok(left)
     }
 
-    fn prefix(&mut self) -> Outcome<Expr> {
-        let from = self.peek().span;
-        if self.takes("not") {
-            let operand = self.above(NOT + 1)?;
+    fn parse_prefix(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        if self.eat_keyword("not") {
+            let operand = self.parse_subexpr(NOT_PRECEDENCE + 1)?;
             let height = operand.height;
-            return self.node(ExprKind::Not(operand.into()), from, height);
+            return self.make_expr(ExprKind::Not(operand.into()), start, height);
         }
-        let Kind::Sign(sign @ ("-" | "+" | "~")) = self.peek().kind else { return self.primary() };
-        self.at += 1;
-        if sign == "-" && self.peek().kind == Kind::Number {
-            let is_cast = matches!(self.ahead(1).kind, Kind::Sign("::"));
+        let TokenKind::Symbol(symbol @ ("-" | "+" | "~")) = self.peek().kind else {
+            return self.parse_primary();
+        };
+        self.pos += 1;
+        if symbol == "-" && self.peek().kind == TokenKind::Number {
+            let is_cast = matches!(self.peek_nth(1).kind, TokenKind::Symbol("::"));
             if !is_cast {
-                return self.number(true, from);
+                return self.parse_number(true, start);
             }
         }
-        let operand = self.above(SIGN)?;
+        let operand = self.parse_subexpr(UNARY_PRECEDENCE)?;
         let height = operand.height;
-        match sign {
+        match symbol {
             "+" => Ok(operand),
-            "-" => self.node(ExprKind::Negate(operand.into()), from, height),
-            _ => self.node(ExprKind::Invert(operand.into()), from, height),
+            "-" => self.make_expr(ExprKind::Negate(operand.into()), start, height),
+            _ => self.make_expr(ExprKind::BitNot(operand.into()), start, height),
         }
     }
 
     /// Builds a node from `start` to the last consumed token, enforcing the height limit.
-    pub(super) fn node(&mut self, kind: ExprKind, from: Span, below: u16) -> Outcome<Expr> {
-        let height = below + 1;
-        if height > limit::DEPTH {
-            return Err(self.too_deep());
+    pub(super) fn make_expr(
+        &mut self,
+        kind: ExprKind,
+        start: Span,
+        child_height: u16,
+    ) -> SqlResult<Expr> {
+        let height = child_height + 1;
+        if height > limits::MAX_EXPR_DEPTH {
+            return Err(self.depth_error());
         }
-        self.tallest = self.tallest.max(height);
-        Ok(Expr { kind, span: from.upto(self.last()), height })
+        self.max_height = self.max_height.max(height);
+        Ok(Expr { kind, span: start.through(self.prev_span()), height })
     }
 
     /// Returns the operator, whether NOT precedes it, and its precedence.
-    fn operator(&self) -> Option<(Operator, bool, u8)> {
+    fn peek_operator(&self) -> Option<(Operator, bool, u8)> {
         let is_sqlite = self.dialect.is_sqlite();
         // Equality; IN, LIKE and BETWEEN; ordering; bitwise; additive; multiplicative;
         // concatenation.
-        let ranks: [u8; 7] = if is_sqlite { [4, 4, 5, 6, 7, 8, 9] } else { [5, 6, 5, 7, 8, 9, 7] };
-        if let Kind::Sign(sign) = self.peek().kind {
-            let (infix, rank) = match sign {
-                "=" | "==" => (Infix::Compare(Comparison::Equal), ranks[0]),
-                "<>" | "!=" => (Infix::Compare(Comparison::NotEqual), ranks[0]),
-                "<" => (Infix::Compare(Comparison::Less), ranks[2]),
-                "<=" => (Infix::Compare(Comparison::LessEqual), ranks[2]),
-                ">" => (Infix::Compare(Comparison::Greater), ranks[2]),
-                ">=" => (Infix::Compare(Comparison::GreaterEqual), ranks[2]),
-                "&" => (Infix::BitAnd, ranks[3]),
-                "|" => (Infix::BitOr, ranks[3]),
-                "<<" => (Infix::ShiftLeft, ranks[3]),
-                ">>" => (Infix::ShiftRight, ranks[3]),
-                "+" => (Infix::Add, ranks[4]),
-                "-" => (Infix::Subtract, ranks[4]),
-                "*" => (Infix::Multiply, ranks[5]),
-                "/" => (Infix::Divide, ranks[5]),
-                "%" => (Infix::Modulo, ranks[5]),
-                "||" => (Infix::Concat, ranks[6]),
+        let precedences: [u8; 7] =
+            if is_sqlite { [4, 4, 5, 6, 7, 8, 9] } else { [5, 6, 5, 7, 8, 9, 7] };
+        if let TokenKind::Symbol(symbol) = self.peek().kind {
+            let (op, precedence) = match symbol {
+                "=" | "==" => (BinaryOp::Compare(Comparison::Equal), precedences[0]),
+                "<>" | "!=" => (BinaryOp::Compare(Comparison::NotEqual), precedences[0]),
+                "<" => (BinaryOp::Compare(Comparison::Less), precedences[2]),
+                "<=" => (BinaryOp::Compare(Comparison::LessEqual), precedences[2]),
+                ">" => (BinaryOp::Compare(Comparison::Greater), precedences[2]),
+                ">=" => (BinaryOp::Compare(Comparison::GreaterEqual), precedences[2]),
+                "&" => (BinaryOp::BitAnd, precedences[3]),
+                "|" => (BinaryOp::BitOr, precedences[3]),
+                "<<" => (BinaryOp::ShiftLeft, precedences[3]),
+                ">>" => (BinaryOp::ShiftRight, precedences[3]),
+                "+" => (BinaryOp::Add, precedences[4]),
+                "-" => (BinaryOp::Subtract, precedences[4]),
+                "*" => (BinaryOp::Multiply, precedences[5]),
+                "/" => (BinaryOp::Divide, precedences[5]),
+                "%" => (BinaryOp::Modulo, precedences[5]),
+                "||" => (BinaryOp::Concat, precedences[6]),
                 "::" => return Some((Operator::Cast, false, 11)),
                 _ => return None,
             };
-            return Some((Operator::Infix(infix), false, rank));
+            return Some((Operator::Infix(op), false, precedence));
         }
-        let negated = self.is("not");
-        let word = self.word_ahead(usize::from(negated));
-        let is = |known: &str| word.eq_ignore_ascii_case(known);
-        let (operator, rank) = match word.len() {
+        let negated = self.at_keyword("not");
+        let word = self.nth_word(usize::from(negated));
+        let is = |keyword: &str| word.eq_ignore_ascii_case(keyword);
+        let (operator, precedence) = match word.len() {
             2 if is("or") => (Operator::Or, 1),
             2 if is("is") => (Operator::Is, 4),
-            2 if is("in") => (Operator::In, ranks[1]),
+            2 if is("in") => (Operator::In, precedences[1]),
             3 if is("and") => (Operator::And, 2),
-            4 if is("like") => (Operator::Like { any_case: is_sqlite }, ranks[1]),
+            4 if is("like") => (Operator::Like { case_insensitive: is_sqlite }, precedences[1]),
             4 if is("null") && negated => (Operator::NotNull, 4),
-            5 if is("ilike") => (Operator::Like { any_case: true }, ranks[1]),
+            5 if is("ilike") => (Operator::Like { case_insensitive: true }, precedences[1]),
             6 if is("isnull") => (Operator::IsNull, 4),
-            7 if is("between") => (Operator::Between, ranks[1]),
+            7 if is("between") => (Operator::Between, precedences[1]),
             7 if is("notnull") => (Operator::NotNull, 4),
             7 if is("collate") => (Operator::Collate, 11),
             _ => return None,
@@ -144,166 +152,188 @@ impl Parser<'_> {
             operator,
             Operator::In | Operator::Between | Operator::Like { .. } | Operator::NotNull
         );
-        (may_be_negated || !negated).then_some((operator, negated, rank))
+        (may_be_negated || !negated).then_some((operator, negated, precedence))
     }
 
     /// Parses the remaining operands of an operator that has just been consumed.
-    fn join(
+    fn parse_infix(
         &mut self,
         left: Expr,
         operator: Operator,
         negated: bool,
-        rank: u8,
-        chained: &mut u8,
-    ) -> Outcome<Expr> {
-        let (from, height) = (left.span, left.height);
-        let is_chain = core::mem::replace(chained, 0) == rank;
+        precedence: u8,
+        chain_precedence: &mut u8,
+    ) -> SqlResult<Expr> {
+        let (start, height) = (left.span, left.height);
+        let is_chain = core::mem::replace(chain_precedence, 0) == precedence;
         match operator {
-            Operator::Infix(Infix::Compare(how)) if self.begins_any() => self.any(left, how),
+            Operator::Infix(BinaryOp::Compare(comparison)) if self.at_quantified_subquery() => {
+                self.parse_quantified_comparison(left, comparison)
+            }
             Operator::Or | Operator::And | Operator::Infix(_) => {
-                let right = self.above(rank + 1)?;
-                *chained = rank;
-                self.chain(left, operator, right, is_chain)
+                let right = self.parse_subexpr(precedence + 1)?;
+                *chain_precedence = precedence;
+                self.extend_chain(left, operator, right, is_chain)
             }
-            Operator::Is => self.is_what(left),
-            Operator::IsNull => self.node(ExprKind::IsNull(left.into(), false), from, height),
-            Operator::NotNull => self.node(ExprKind::IsNull(left.into(), true), from, height),
-            Operator::In => self.is_in(left, negated),
+            Operator::Is => self.parse_is(left),
+            Operator::IsNull => self.make_expr(ExprKind::IsNull(left.into(), false), start, height),
+            Operator::NotNull => self.make_expr(ExprKind::IsNull(left.into(), true), start, height),
+            Operator::In => self.parse_in(left, negated),
             Operator::Between => {
-                let low = self.above(rank + 1)?;
-                self.needs("and")?;
-                let high = self.above(rank + 1)?;
+                let low = self.parse_subexpr(precedence + 1)?;
+                self.expect_keyword("and")?;
+                let high = self.parse_subexpr(precedence + 1)?;
                 let height = height.max(low.height).max(high.height);
-                let parts = Box::new((left, low, high));
-                self.node(ExprKind::Between(parts, negated), from, height)
+                let operands = Box::new((left, low, high));
+                self.make_expr(ExprKind::Between(operands, negated), start, height)
             }
-            Operator::Like { any_case } => {
-                let pattern = self.above(rank + 1)?;
-                let escape = if self.takes("escape") { Some(self.above(rank + 1)?) } else { None };
+            Operator::Like { case_insensitive } => {
+                let pattern = self.parse_subexpr(precedence + 1)?;
+                let escape = if self.eat_keyword("escape") {
+                    Some(self.parse_subexpr(precedence + 1)?)
+                } else {
+                    None
+                };
                 let height = height.max(pattern.height);
                 let height = escape.as_ref().map_or(height, |it| height.max(it.height));
-                let parts = Box::new((left, pattern, escape));
-                self.node(ExprKind::Like(parts, Like { negated, any_case }), from, height)
+                let operands = Box::new((left, pattern, escape));
+                self.make_expr(
+                    ExprKind::Like(operands, LikeOptions { negated, case_insensitive }),
+                    start,
+                    height,
+                )
             }
             Operator::Cast => {
-                let kind = self.kind()?;
-                self.node(ExprKind::Cast(left.into(), kind), from, height)
+                let data_type = self.parse_data_type()?;
+                self.make_expr(ExprKind::Cast(left.into(), data_type), start, height)
             }
             Operator::Collate => {
                 // Only bytewise collations are supported.
-                let name = self.name("a collation")?;
+                let name = self.parse_ident("a collation")?;
                 if matches!(name.text.as_str(), "binary" | "c" | "posix" | "ucs_basic") {
                     return Ok(left);
                 }
                 let message = alloc::format!("there is no collation {}", name.text);
-                Err(crate::problem::Problem::at(name.span, message).hint("there is \"C\""))
+                Err(crate::error::SqlError::at(name.span, message).hint("there is \"C\""))
             }
         }
     }
 
     /// Whether ANY, SOME or ALL and a subquery follow.
-    fn begins_any(&self) -> bool {
-        let is_query = ["select", "values", "with"].iter().any(|it| self.is_ahead(2, it));
+    fn at_quantified_subquery(&self) -> bool {
+        let is_query = ["select", "values", "with"].iter().any(|it| self.nth_at_keyword(2, it));
         is_query
-            && matches!(self.ahead(1).kind, Kind::Sign("("))
-            && ["any", "some", "all"].iter().any(|it| self.is(it))
+            && matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
+            && ["any", "some", "all"].iter().any(|it| self.at_keyword(it))
     }
 
     /// Rewrites `= ANY` to IN and `<> ALL` to NOT IN. Other forms are unsupported.
-    fn any(&mut self, left: Expr, how: Comparison) -> Outcome<Expr> {
-        let (from, height, word) = (left.span, left.height, self.peek().span);
-        let negated = match (how, self.is("all")) {
+    fn parse_quantified_comparison(
+        &mut self,
+        left: Expr,
+        comparison: Comparison,
+    ) -> SqlResult<Expr> {
+        let (start, height, word) = (left.span, left.height, self.peek().span);
+        let negated = match (comparison, self.at_keyword("all")) {
             (Comparison::Equal, false) => false,
             (Comparison::NotEqual, true) => true,
             _ => {
-                return Err(Problem::at(word, "there are only = ANY and <> ALL of a query yet")
+                return Err(SqlError::at(word, "there are only = ANY and <> ALL of a query yet")
                     .hint("compare with min() or max() of it"));
             }
         };
-        self.at += 2;
-        let (query, below) = self.subquery()?;
-        self.needs_sign(")")?;
-        self.node(ExprKind::InQuery(left.into(), query, negated), from, height.max(below))
+        self.pos += 2;
+        let (query, child_height) = self.parse_subquery()?;
+        self.expect_symbol(")")?;
+        self.make_expr(
+            ExprKind::InSubquery(left.into(), query, negated),
+            start,
+            height.max(child_height),
+        )
     }
 
     /// Appends `right` to `left` if `is_chain`; otherwise starts a new chain.
-    fn chain(
+    fn extend_chain(
         &mut self,
         left: Expr,
         operator: Operator,
         right: Expr,
         is_chain: bool,
-    ) -> Outcome<Expr> {
-        let (from, height) = (left.span, left.height.max(right.height));
-        let Expr { kind, span, height: own } = left;
-        let joined = own.max(right.height + 1);
+    ) -> SqlResult<Expr> {
+        let (start, height) = (left.span, left.height.max(right.height));
+        let Expr { kind, span, height: left_height } = left;
+        let chain_height = left_height.max(right.height + 1);
         let kind = match (operator, kind) {
-            (Operator::And, ExprKind::All(mut parts)) if is_chain => {
-                parts.push(right);
-                ExprKind::All(parts)
+            (Operator::And, ExprKind::And(mut operands)) if is_chain => {
+                operands.push(right);
+                ExprKind::And(operands)
             }
-            (Operator::Or, ExprKind::Any(mut parts)) if is_chain => {
-                parts.push(right);
-                ExprKind::Any(parts)
+            (Operator::Or, ExprKind::Or(mut operands)) if is_chain => {
+                operands.push(right);
+                ExprKind::Or(operands)
             }
-            (Operator::Infix(infix), ExprKind::Chain(first, mut rest)) if is_chain => {
-                rest.push((infix, right));
+            (Operator::Infix(op), ExprKind::Chain(first, mut rest)) if is_chain => {
+                rest.push((op, right));
                 ExprKind::Chain(first, rest)
             }
             (operator, kind) => {
-                let left = Expr { kind, span, height: own };
+                let left = Expr { kind, span, height: left_height };
                 let kind = match operator {
-                    Operator::And => ExprKind::All(vec![left, right]),
-                    Operator::Infix(infix) => ExprKind::Chain(left.into(), vec![(infix, right)]),
-                    _ => ExprKind::Any(vec![left, right]),
+                    Operator::And => ExprKind::And(vec![left, right]),
+                    Operator::Infix(op) => ExprKind::Chain(left.into(), vec![(op, right)]),
+                    _ => ExprKind::Or(vec![left, right]),
                 };
-                return self.node(kind, from, height);
+                return self.make_expr(kind, start, height);
             }
         };
-        self.node(kind, from, joined - 1)
+        self.make_expr(kind, start, chain_height - 1)
     }
 
-    fn is_what(&mut self, left: Expr) -> Outcome<Expr> {
-        let (from, height) = (left.span, left.height);
-        let negated = self.takes("not");
-        if self.takes("null") {
-            return self.node(ExprKind::IsNull(left.into(), negated), from, height);
+    fn parse_is(&mut self, left: Expr) -> SqlResult<Expr> {
+        let (start, height) = (left.span, left.height);
+        let negated = self.eat_keyword("not");
+        if self.eat_keyword("null") {
+            return self.make_expr(ExprKind::IsNull(left.into(), negated), start, height);
         }
-        if self.is("true") || self.is("false") {
-            let truth = self.is("true");
-            self.at += 1;
-            return self.node(ExprKind::IsTruth(left.into(), truth, negated), from, height);
+        if self.at_keyword("true") || self.at_keyword("false") {
+            let truth = self.at_keyword("true");
+            self.pos += 1;
+            return self.make_expr(ExprKind::IsTruth(left.into(), truth, negated), start, height);
         }
-        let is_distinct = self.takes("distinct");
+        let is_distinct = self.eat_keyword("distinct");
         if is_distinct {
-            self.needs("from")?;
+            self.expect_keyword("from")?;
         } else if !self.dialect.is_sqlite() {
             return Err(self.unexpected("NULL, TRUE, FALSE or DISTINCT FROM"));
         }
-        let right = self.above(5)?;
+        let right = self.parse_subexpr(5)?;
         let height = height.max(right.height);
-        let parts = Box::new((left, right));
-        self.node(ExprKind::Distinct(parts, is_distinct == negated), from, height)
+        let operands = Box::new((left, right));
+        self.make_expr(ExprKind::IsDistinct(operands, is_distinct == negated), start, height)
     }
 
-    fn is_in(&mut self, left: Expr, negated: bool) -> Outcome<Expr> {
-        let (from, height) = (left.span, left.height);
-        if self.dialect.is_sqlite() && !self.is_sign("(") {
+    fn parse_in(&mut self, left: Expr, negated: bool) -> SqlResult<Expr> {
+        let (start, height) = (left.span, left.height);
+        if self.dialect.is_sqlite() && !self.at_symbol("(") {
             // SQLite accepts `x IN table`.
-            let query = self.whole_table()?;
-            return self.node(ExprKind::InQuery(left.into(), query.into(), negated), from, height);
+            let query = self.parse_table_as_query()?;
+            return self.make_expr(
+                ExprKind::InSubquery(left.into(), query.into(), negated),
+                start,
+                height,
+            );
         }
-        self.needs_sign("(")?;
-        if self.begins_query() {
-            let (query, below) = self.subquery()?;
-            self.needs_sign(")")?;
-            let kind = ExprKind::InQuery(left.into(), query, negated);
-            return self.node(kind, from, height.max(below));
+        self.expect_symbol("(")?;
+        if self.at_query() {
+            let (query, child_height) = self.parse_subquery()?;
+            self.expect_symbol(")")?;
+            let kind = ExprKind::InSubquery(left.into(), query, negated);
+            return self.make_expr(kind, start, height.max(child_height));
         }
-        let empty = self.dialect.is_sqlite() && self.is_sign(")");
-        let list = if empty { Vec::new() } else { self.listed(Self::expression)? };
-        self.needs_sign(")")?;
+        let empty = self.dialect.is_sqlite() && self.at_symbol(")");
+        let list = if empty { Vec::new() } else { self.parse_comma_separated(Self::parse_expr)? };
+        self.expect_symbol(")")?;
         let height = list.iter().fold(height, |height, it| height.max(it.height));
-        self.node(ExprKind::In(left.into(), list, negated), from, height)
+        self.make_expr(ExprKind::InList(left.into(), list, negated), start, height)
     }
 }

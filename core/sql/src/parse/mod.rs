@@ -5,44 +5,44 @@
 //! not. Nesting is bounded, so no input overflows the stack.
 
 pub mod ast;
-mod control;
-mod data;
+mod ddl;
+mod dml;
 mod expression;
+mod from_clause;
 mod lexer;
-mod plain;
 mod primary;
 mod query;
-mod source;
+mod requote;
 pub mod statement;
-mod table;
+mod transaction;
 mod utility;
 mod window;
 
 use super::dialect::Dialect;
-use super::limit;
-use super::problem::{Outcome, Problem, Span};
+use super::error::{Span, SqlError, SqlResult};
+use super::limits;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use ast::Name;
-use lexer::{Kind, Token};
-pub use plain::without_quotes;
+use ast::Ident;
+use lexer::{Token, TokenKind};
+pub use requote::without_double_quotes;
 use shardlab_base::text::nearest;
 use statement::Statement;
 
 /// Parses semicolon-separated statements.
-pub fn parse(text: &str, dialect: Dialect) -> Outcome<Vec<(Statement, Span)>> {
+pub fn parse(text: &str, dialect: Dialect) -> SqlResult<Vec<(Statement, Span)>> {
     let mut parser = Parser::new(text, dialect)?;
     let mut statements = Vec::new();
     loop {
-        while parser.takes_sign(";") {}
-        if parser.peek().kind == Kind::End {
+        while parser.eat_symbol(";") {}
+        if parser.peek().kind == TokenKind::Eof {
             return Ok(statements);
         }
-        let from = parser.peek().span;
-        let statement = parser.statement()?;
-        statements.push((statement, from.upto(parser.last())));
-        if parser.peek().kind != Kind::End && !parser.is_sign(";") {
+        let start = parser.peek().span;
+        let statement = parser.parse_statement()?;
+        statements.push((statement, start.through(parser.prev_span())));
+        if parser.peek().kind != TokenKind::Eof && !parser.at_symbol(";") {
             return Err(parser.unexpected("the end of the statement"));
         }
     }
@@ -51,17 +51,17 @@ pub fn parse(text: &str, dialect: Dialect) -> Outcome<Vec<(Statement, Span)>> {
 struct Parser<'t> {
     text: &'t str,
     tokens: Vec<Token>,
-    at: usize,
+    pos: usize,
     dialect: Dialect,
     /// Current nesting depth of expressions and joins.
     depth: u16,
-    queries: u16,
+    query_depth: u16,
     /// Greatest expression height so far in the current query.
-    tallest: u16,
+    max_height: u16,
 }
 
 /// Keywords that must be quoted to serve as identifiers.
-pub const RESERVED: [&str; 56] = [
+pub const RESERVED_KEYWORDS: [&str; 56] = [
     "all",
     "and",
     "as",
@@ -121,7 +121,7 @@ pub const RESERVED: [&str; 56] = [
 ];
 
 /// Keywords that start a statement.
-pub const BEGINNINGS: [&str; 23] = [
+pub const STATEMENT_KEYWORDS: [&str; 23] = [
     "select",
     "values",
     "with",
@@ -148,39 +148,39 @@ pub const BEGINNINGS: [&str; 23] = [
 ];
 
 impl<'t> Parser<'t> {
-    fn new(text: &'t str, dialect: Dialect) -> Outcome<Self> {
-        let tokens = lexer::tokens(text, dialect)?;
-        Ok(Self { text, tokens, at: 0, dialect, depth: 0, queries: 0, tallest: 0 })
+    fn new(text: &'t str, dialect: Dialect) -> SqlResult<Self> {
+        let tokens = lexer::tokenize(text, dialect)?;
+        Ok(Self { text, tokens, pos: 0, dialect, depth: 0, query_depth: 0, max_height: 0 })
     }
 
-    fn statement(&mut self) -> Outcome<Statement> {
-        if self.takes("explain") {
-            let what = self.explain()?;
-            if self.is("explain") {
+    fn parse_statement(&mut self) -> SqlResult<Statement> {
+        if self.eat_keyword("explain") {
+            let options = self.parse_explain_options()?;
+            if self.at_keyword("explain") {
                 return Err(self.unexpected("a statement"));
             }
-            return Ok(Statement::Explain(what, self.statement()?.into()));
+            return Ok(Statement::Explain(options, self.parse_statement()?.into()));
         }
-        let word = self.word().to_ascii_lowercase();
+        let word = self.peek_word().to_ascii_lowercase();
         match word.as_str() {
-            "create" => self.create(),
-            "drop" => self.drop(),
-            "alter" => self.alter(),
-            "copy" => self.copy(),
-            "set" | "reset" if !self.is_ahead(1, "transaction") => self.set_option(),
+            "create" => self.parse_create(),
+            "drop" => self.parse_drop(),
+            "alter" => self.parse_alter_table(),
+            "copy" => self.parse_copy(),
+            "set" | "reset" if !self.nth_at_keyword(1, "transaction") => self.parse_set_option(),
             "refresh" => {
-                self.at += 1;
-                self.needs("index")?;
-                Ok(Statement::Refresh(self.name("an index")?))
+                self.pos += 1;
+                self.expect_keyword("index")?;
+                Ok(Statement::RefreshIndex(self.parse_ident("an index")?))
             }
-            "insert" | "replace" => self.insert(),
-            "update" => self.update(),
-            "delete" => self.delete(),
+            "insert" | "replace" => self.parse_insert(),
+            "update" => self.parse_update(),
+            "delete" => self.parse_delete(),
             "truncate" => {
-                self.at += 1;
-                self.takes("table");
+                self.pos += 1;
+                self.eat_keyword("table");
                 let (with, from, returning) = (Vec::new(), Vec::new(), Vec::new());
-                let (table, alias, filter) = (self.table()?, None, None);
+                let (table, alias, filter) = (self.parse_table_name()?, None, None);
                 Ok(Statement::Delete(statement::Delete {
                     with,
                     table,
@@ -191,181 +191,195 @@ impl<'t> Parser<'t> {
                 }))
             }
             "reindex" => {
-                self.at += 1;
-                let is_named = !self.is_sign(";") && self.peek().kind != Kind::End;
-                let name = if is_named { Some(self.name("an index or a table")?) } else { None };
+                self.pos += 1;
+                let is_named = !self.at_symbol(";") && self.peek().kind != TokenKind::Eof;
+                let name =
+                    if is_named { Some(self.parse_ident("an index or a table")?) } else { None };
                 Ok(Statement::Reindex(name))
             }
-            "with" => self.with_names(),
-            "select" | "values" | "table" => Ok(Statement::Query(self.query()?)),
+            "with" => self.parse_with_statement(),
+            "select" | "values" | "table" => Ok(Statement::Query(self.parse_query()?)),
             "begin" | "start" | "set" | "commit" | "end" | "rollback" | "abort" | "savepoint"
-            | "release" | "prepare" => Ok(Statement::Control(self.control(&word)?)),
-            _ if self.is_sign("(") => Ok(Statement::Query(self.query()?)),
+            | "release" | "prepare" => {
+                Ok(Statement::Transaction(self.parse_transaction_control(&word)?))
+            }
+            _ if self.at_symbol("(") => Ok(Statement::Query(self.parse_query()?)),
             _ => {
-                let problem = Problem::at(self.peek().span, self.found("a statement"));
-                let near = nearest(&word, BEGINNINGS.into_iter()).filter(|_| !word.is_empty());
-                Err(problem.meant(near.map(str::to_ascii_uppercase).as_deref()))
+                let error = SqlError::at(self.peek().span, self.expected_message("a statement"));
+                let suggestion =
+                    nearest(&word, STATEMENT_KEYWORDS.into_iter()).filter(|_| !word.is_empty());
+                Err(error.with_suggestion(suggestion.map(str::to_ascii_uppercase).as_deref()))
             }
         }
     }
 
     fn peek(&self) -> &Token {
-        &self.tokens[self.at.min(self.tokens.len() - 1)]
+        &self.tokens[self.pos.min(self.tokens.len() - 1)]
     }
 
-    fn ahead(&self, by: usize) -> &Token {
-        &self.tokens[(self.at + by).min(self.tokens.len() - 1)]
+    fn peek_nth(&self, offset: usize) -> &Token {
+        &self.tokens[(self.pos + offset).min(self.tokens.len() - 1)]
     }
 
-    fn last(&self) -> Span {
-        self.tokens[self.at.saturating_sub(1).min(self.tokens.len() - 1)].span
+    fn prev_span(&self) -> Span {
+        self.tokens[self.pos.saturating_sub(1).min(self.tokens.len() - 1)].span
     }
 
-    fn said(&self, span: Span) -> &'t str {
-        self.text.get(span.from as usize..span.to as usize).unwrap_or_default()
+    fn source_text(&self, span: Span) -> &'t str {
+        self.text.get(span.start as usize..span.end as usize).unwrap_or_default()
     }
 
     /// The next token if it is an unquoted word, otherwise the empty string.
-    fn word(&self) -> &'t str {
-        self.word_ahead(0)
+    fn peek_word(&self) -> &'t str {
+        self.nth_word(0)
     }
 
-    fn word_ahead(&self, by: usize) -> &'t str {
-        let token = self.ahead(by);
-        if token.kind == Kind::Word { self.said(token.span) } else { "" }
+    fn nth_word(&self, offset: usize) -> &'t str {
+        let token = self.peek_nth(offset);
+        if token.kind == TokenKind::Word { self.source_text(token.span) } else { "" }
     }
 
-    fn is(&self, word: &str) -> bool {
-        self.word().eq_ignore_ascii_case(word)
+    fn at_keyword(&self, word: &str) -> bool {
+        self.peek_word().eq_ignore_ascii_case(word)
     }
 
-    fn is_ahead(&self, by: usize, word: &str) -> bool {
-        self.word_ahead(by).eq_ignore_ascii_case(word)
+    fn nth_at_keyword(&self, offset: usize, word: &str) -> bool {
+        self.nth_word(offset).eq_ignore_ascii_case(word)
     }
 
-    fn takes(&mut self, word: &str) -> bool {
-        let is = self.is(word);
-        self.at += usize::from(is);
-        is
+    fn eat_keyword(&mut self, word: &str) -> bool {
+        let matched = self.at_keyword(word);
+        self.pos += usize::from(matched);
+        matched
     }
 
-    fn takes_all(&mut self, words: &[&str]) -> bool {
-        let are = words.iter().enumerate().all(|(by, word)| self.is_ahead(by, word));
-        self.at += if are { words.len() } else { 0 };
-        are
+    fn eat_keywords(&mut self, keywords: &[&str]) -> bool {
+        let matched =
+            keywords.iter().enumerate().all(|(offset, word)| self.nth_at_keyword(offset, word));
+        self.pos += if matched { keywords.len() } else { 0 };
+        matched
     }
 
-    fn needs(&mut self, word: &str) -> Outcome<()> {
-        if self.takes(word) { Ok(()) } else { Err(self.unexpected(&word.to_ascii_uppercase())) }
+    fn expect_keyword(&mut self, word: &str) -> SqlResult<()> {
+        if self.eat_keyword(word) {
+            Ok(())
+        } else {
+            Err(self.unexpected(&word.to_ascii_uppercase()))
+        }
     }
 
-    fn is_sign(&self, sign: &str) -> bool {
-        matches!(self.peek().kind, Kind::Sign(found) if found == sign)
+    fn at_symbol(&self, symbol: &str) -> bool {
+        matches!(self.peek().kind, TokenKind::Symbol(found) if found == symbol)
     }
 
-    fn takes_sign(&mut self, sign: &str) -> bool {
-        let is = self.is_sign(sign);
-        self.at += usize::from(is);
-        is
+    fn eat_symbol(&mut self, symbol: &str) -> bool {
+        let matched = self.at_symbol(symbol);
+        self.pos += usize::from(matched);
+        matched
     }
 
-    fn needs_sign(&mut self, sign: &str) -> Outcome<()> {
-        if self.takes_sign(sign) { Ok(()) } else { Err(self.unexpected(sign)) }
+    fn expect_symbol(&mut self, symbol: &str) -> SqlResult<()> {
+        if self.eat_symbol(symbol) { Ok(()) } else { Err(self.unexpected(symbol)) }
     }
 
     fn is_reserved(word: &str) -> bool {
-        RESERVED.iter().any(|known| known.eq_ignore_ascii_case(word))
+        RESERVED_KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(word))
     }
 
-    fn takes_name(&mut self) -> Option<Name> {
+    fn eat_ident(&mut self) -> Option<Ident> {
         let token = self.peek();
         let span = token.span;
         let text = match &token.kind {
-            Kind::Word if !Self::is_reserved(self.said(span)) => self.said(span).to_lowercase(),
+            TokenKind::Word if !Self::is_reserved(self.source_text(span)) => {
+                self.source_text(span).to_lowercase()
+            }
             // In SQLite even quoted identifiers are case-insensitive.
-            Kind::Quoted(name) if self.dialect.is_sqlite() => name.to_lowercase(),
-            Kind::Quoted(name) => name.clone(),
+            TokenKind::QuotedIdent(name) if self.dialect.is_sqlite() => name.to_lowercase(),
+            TokenKind::QuotedIdent(name) => name.clone(),
             _ => return None,
         };
-        self.at += 1;
-        Some(Name { text, span })
+        self.pos += 1;
+        Some(Ident { text, span })
     }
 
-    fn name(&mut self, what: &str) -> Outcome<Name> {
-        self.takes_name().ok_or_else(|| self.unexpected(&format!("the name of {what}")))
+    fn parse_ident(&mut self, description: &str) -> SqlResult<Ident> {
+        self.eat_ident().ok_or_else(|| self.unexpected(&format!("the name of {description}")))
     }
 
     /// Accepts an optional `public.` qualifier; there is no other schema.
-    fn table(&mut self) -> Outcome<Name> {
-        if self.is("public") && matches!(self.ahead(1).kind, Kind::Sign(".")) {
-            self.at += 2;
+    fn parse_table_name(&mut self) -> SqlResult<Ident> {
+        if self.at_keyword("public") && matches!(self.peek_nth(1).kind, TokenKind::Symbol(".")) {
+            self.pos += 2;
         }
-        self.name("a table")
+        self.parse_ident("a table")
     }
 
     /// Parses `(a, b, …)`.
-    fn names(&mut self, what: &str) -> Outcome<Vec<Name>> {
-        self.needs_sign("(")?;
-        let names = self.listed(|parser| parser.name(what))?;
-        self.needs_sign(")")?;
+    fn parse_ident_list(&mut self, description: &str) -> SqlResult<Vec<Ident>> {
+        self.expect_symbol("(")?;
+        let names = self.parse_comma_separated(|parser| parser.parse_ident(description))?;
+        self.expect_symbol(")")?;
         Ok(names)
     }
 
     /// Requires at least one item.
-    fn listed<T>(&mut self, mut part: impl FnMut(&mut Self) -> Outcome<T>) -> Outcome<Vec<T>> {
-        let mut parts = Vec::new();
+    fn parse_comma_separated<T>(
+        &mut self,
+        mut parse_item: impl FnMut(&mut Self) -> SqlResult<T>,
+    ) -> SqlResult<Vec<T>> {
+        let mut items = Vec::new();
         loop {
-            parts.push(part(self)?);
-            if !self.takes_sign(",") {
-                return Ok(parts);
+            items.push(parse_item(self)?);
+            if !self.eat_symbol(",") {
+                return Ok(items);
             }
         }
     }
 
-    fn found(&self, wanted: &str) -> String {
+    fn expected_message(&self, expected: &str) -> String {
         let token = self.peek();
         let found = match &token.kind {
-            Kind::End => "the text ends".to_string(),
+            TokenKind::Eof => "the text ends".to_string(),
             _ => {
-                let said = self.said(token.span);
-                let short: String = said.chars().take(40).collect();
+                let lexeme = self.source_text(token.span);
+                let short: String = lexeme.chars().take(40).collect();
                 format!("here stands {short}")
             }
         };
-        format!("{wanted} is expected, but {found}")
+        format!("{expected} is expected, but {found}")
     }
 
     /// A syntax error at the next token, with a hint if it or its predecessor resembles a keyword.
-    fn unexpected(&self, wanted: &str) -> Problem {
-        let problem = Problem::at(self.peek().span, self.found(wanted));
-        let near = |word: &str| {
-            let known = RESERVED.into_iter().filter(|known| known.len() > 3);
-            let small = word.to_ascii_lowercase();
-            let is_ours = BEGINNINGS.contains(&small.as_str())
-                || small == "index"
-                || super::value::Type::named(&small, self.dialect).is_some();
-            let is_word = word.len() > 2 && !Self::is_reserved(word) && !is_ours;
-            nearest(word, known).filter(|_| is_word).map(str::to_ascii_uppercase)
+    fn unexpected(&self, expected: &str) -> SqlError {
+        let error = SqlError::at(self.peek().span, self.expected_message(expected));
+        let suggestion = |word: &str| {
+            let reserved = RESERVED_KEYWORDS.into_iter().filter(|reserved| reserved.len() > 3);
+            let lowercase = word.to_ascii_lowercase();
+            let is_keyword = STATEMENT_KEYWORDS.contains(&lowercase.as_str())
+                || lowercase == "index"
+                || super::value::Type::from_name(&lowercase, self.dialect).is_some();
+            let may_be_typo = word.len() > 2 && !Self::is_reserved(word) && !is_keyword;
+            nearest(word, reserved).filter(|_| may_be_typo).map(str::to_ascii_uppercase)
         };
-        let before = self.said(self.last());
+        let previous = self.source_text(self.prev_span());
         // A misspelt keyword parses as an identifier, so the error surfaces one token later.
-        if let Some(near) = near(before).filter(|_| self.at > 0) {
-            return problem.hint(format!("did you mean {near} by {before}?"));
+        if let Some(suggestion) = suggestion(previous).filter(|_| self.pos > 0) {
+            return error.hint(format!("did you mean {suggestion} by {previous}?"));
         }
-        match near(self.word()) {
-            Some(near) => problem.hint(format!("did you mean {near}?")),
-            None => problem,
+        match suggestion(self.peek_word()) {
+            Some(suggestion) => error.hint(format!("did you mean {suggestion}?")),
+            None => error,
         }
     }
 
     /// Increments `depth` and checks the limit. The caller decrements it.
-    fn enter(&mut self) -> Outcome<()> {
+    fn enter_nested(&mut self) -> SqlResult<()> {
         self.depth += 1;
-        if self.depth > limit::DEPTH { Err(self.too_deep()) } else { Ok(()) }
+        if self.depth > limits::MAX_EXPR_DEPTH { Err(self.depth_error()) } else { Ok(()) }
     }
 
-    fn too_deep(&self) -> Problem {
-        let message = format!("this is nested deeper than {} levels", limit::DEPTH);
-        Problem::at(self.peek().span, message)
+    fn depth_error(&self) -> SqlError {
+        let message = format!("this is nested deeper than {} levels", limits::MAX_EXPR_DEPTH);
+        SqlError::at(self.peek().span, message)
     }
 }

@@ -1,11 +1,11 @@
 //! Primary expressions: literals, column references, calls, CASE and parentheses.
 
 use super::Parser;
-use super::ast::{Call, Expr, ExprKind, Name, Query, Window};
-use super::lexer::Kind;
-use crate::limit;
-use crate::problem::{Outcome, Problem, Span};
-use crate::value::{Decimal, Type, Value, bytes_of, cast};
+use super::ast::{Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec};
+use super::lexer::TokenKind;
+use crate::error::{Span, SqlError, SqlResult};
+use crate::limits;
+use crate::value::{Decimal, Type, Value, cast, decode_hex};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec;
@@ -15,367 +15,377 @@ use alloc::vec::Vec;
 const NOW: &str = "2026-01-01 00:00:00";
 
 impl Parser<'_> {
-    pub(super) fn primary(&mut self) -> Outcome<Expr> {
-        let from = self.peek().span;
+    pub(super) fn parse_primary(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
         match &self.peek().kind {
-            Kind::Number => self.number(false, from),
-            Kind::Text(text) => {
+            TokenKind::Number => self.parse_number(false, start),
+            TokenKind::StringLiteral(text) => {
                 let value = Value::text(text);
-                self.at += 1;
-                self.node(ExprKind::Literal(value), from, 0)
+                self.pos += 1;
+                self.make_expr(ExprKind::Literal(value), start, 0)
             }
-            Kind::Sign("(") => self.parentheses(),
-            Kind::Quoted(_) => self.named(),
-            Kind::Word => self.worded(),
+            TokenKind::Symbol("(") => self.parse_parenthesized(),
+            TokenKind::QuotedIdent(_) => self.parse_column_ref(),
+            TokenKind::Word => self.parse_word_expr(),
             _ => Err(self.unexpected("an expression")),
         }
     }
 
-    pub(super) fn number(&mut self, negative: bool, from: Span) -> Outcome<Expr> {
+    pub(super) fn parse_number(&mut self, negative: bool, start: Span) -> SqlResult<Expr> {
         let span = self.peek().span;
-        let said = self.said(span);
-        self.at += 1;
-        let hexadecimal = said.strip_prefix("0x").or_else(|| said.strip_prefix("0X"));
+        let lexeme = self.source_text(span);
+        self.pos += 1;
+        let hexadecimal = lexeme.strip_prefix("0x").or_else(|| lexeme.strip_prefix("0X"));
         let value = if let Some(digits) = hexadecimal {
             u64::from_str_radix(digits, 16).ok().map(|bits| {
                 let number = bits as i64;
                 Value::Integer(if negative { number.wrapping_neg() } else { number })
             })
         } else {
-            let whole = if negative { format!("-{said}").parse() } else { said.parse() };
-            match whole {
-                Ok(whole) => Some(Value::Integer(whole)),
+            let integer = if negative { format!("-{lexeme}").parse() } else { lexeme.parse() };
+            match integer {
+                Ok(integer) => Some(Value::Integer(integer)),
                 Err(_) if self.dialect.is_sqlite() => {
-                    let number: Option<f64> = said.parse().ok();
+                    let number: Option<f64> = lexeme.parse().ok();
                     number.map(|it| Value::Real(if negative { -it } else { it }))
                 }
                 Err(_) => {
-                    let number = Decimal::read(said);
-                    let number = number.map_err(|it| it.placed(span))?;
+                    let number = Decimal::parse(lexeme);
+                    let number = number.map_err(|it| it.with_span(span))?;
                     number.map(|it| Value::Numeric(if negative { it.negated() } else { it }))
                 }
             }
         };
         let Some(value) = value else {
-            return Err(Problem::at(span, format!("{said} is no number that can be held")));
+            return Err(SqlError::at(span, format!("{lexeme} is no number that can be held")));
         };
-        self.node(ExprKind::Literal(value), from, 0)
+        self.make_expr(ExprKind::Literal(value), start, 0)
     }
 
     /// Whether a query follows, after any number of opening parentheses.
-    pub(super) fn begins_query(&self) -> bool {
-        let mut by = 0;
-        while matches!(self.ahead(by).kind, Kind::Sign("(")) {
-            by += 1;
+    pub(super) fn at_query(&self) -> bool {
+        let mut offset = 0;
+        while matches!(self.peek_nth(offset).kind, TokenKind::Symbol("(")) {
+            offset += 1;
         }
-        let word = self.word_ahead(by);
+        let word = self.nth_word(offset);
         ["select", "values", "with"].iter().any(|it| it.eq_ignore_ascii_case(word))
     }
 
-    pub(super) fn value(&mut self) -> Outcome<Expr> {
-        let from = self.peek().span;
-        if self.takes("default") {
-            return self.node(ExprKind::Default, from, 0);
+    pub(super) fn parse_expr_or_default(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        if self.eat_keyword("default") {
+            return self.make_expr(ExprKind::Default, start, 0);
         }
-        self.expression()
+        self.parse_expr()
     }
 
     /// Returns the subquery and its expression height.
-    pub(super) fn subquery(&mut self) -> Outcome<(Box<Query>, u16)> {
-        let outside = core::mem::replace(&mut self.tallest, 0);
-        let query = self.query()?;
-        let inside = self.tallest;
-        self.tallest = outside;
-        Ok((query.into(), inside + 1))
+    pub(super) fn parse_subquery(&mut self) -> SqlResult<(Box<Query>, u16)> {
+        let outer_height = core::mem::replace(&mut self.max_height, 0);
+        let query = self.parse_query()?;
+        let inner_height = self.max_height;
+        self.max_height = outer_height;
+        Ok((query.into(), inner_height + 1))
     }
 
-    fn parentheses(&mut self) -> Outcome<Expr> {
-        let from = self.peek().span;
-        self.at += 1;
+    fn parse_parenthesized(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        self.pos += 1;
         // Not `at_query`: `((SELECT 1) + 2)` is an expression.
-        let word = self.word();
+        let word = self.peek_word();
         if ["select", "values", "with"].iter().any(|it| it.eq_ignore_ascii_case(word)) {
-            let (query, below) = self.subquery()?;
-            self.needs_sign(")")?;
-            return self.node(ExprKind::Query(query), from, below);
+            let (query, child_height) = self.parse_subquery()?;
+            self.expect_symbol(")")?;
+            return self.make_expr(ExprKind::Subquery(query), start, child_height);
         }
-        let mut inside = self.expression()?;
-        if self.takes_sign(",") {
-            let mut parts = vec![inside];
-            parts.append(&mut self.listed(Self::expression)?);
-            self.needs_sign(")")?;
+        let mut inner = self.parse_expr()?;
+        if self.eat_symbol(",") {
+            let mut parts = vec![inner];
+            parts.append(&mut self.parse_comma_separated(Self::parse_expr)?);
+            self.expect_symbol(")")?;
             // Reserve height for the binder's expansion of row comparisons.
             let height = parts.iter().fold(0, |height, it| height.max(it.height)) + 3;
-            return self.node(ExprKind::Row(parts), from, height);
+            return self.make_expr(ExprKind::Row(parts), start, height);
         }
-        self.needs_sign(")")?;
-        inside.span = from.upto(self.last());
-        Ok(inside)
+        self.expect_symbol(")")?;
+        inner.span = start.through(self.prev_span());
+        Ok(inner)
     }
 
-    fn worded(&mut self) -> Outcome<Expr> {
-        let from = self.peek().span;
-        let word = self.word().to_ascii_lowercase();
-        let is_call = matches!(self.ahead(1).kind, Kind::Sign("("));
-        let is_typed = matches!(self.ahead(1).kind, Kind::Text(_));
+    fn parse_word_expr(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        let word = self.peek_word().to_ascii_lowercase();
+        let is_call = matches!(self.peek_nth(1).kind, TokenKind::Symbol("("));
+        let is_typed = matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_));
         match word.as_str() {
             "null" | "true" | "false" => {
-                self.at += 1;
+                self.pos += 1;
                 let truth = word == "true";
                 let value = match word.as_str() {
                     "null" => Value::Null,
                     _ if self.dialect.is_sqlite() => Value::Integer(truth.into()),
                     _ => Value::Boolean(truth),
                 };
-                self.node(ExprKind::Literal(value), from, 0)
+                self.make_expr(ExprKind::Literal(value), start, 0)
             }
-            "case" => self.case(),
+            "case" => self.parse_case(),
             "cast" if is_call => {
-                self.at += 2;
-                let operand = self.expression()?;
-                self.needs("as")?;
-                let kind = self.kind()?;
-                self.needs_sign(")")?;
+                self.pos += 2;
+                let operand = self.parse_expr()?;
+                self.expect_keyword("as")?;
+                let data_type = self.parse_data_type()?;
+                self.expect_symbol(")")?;
                 let height = operand.height;
-                self.node(ExprKind::Cast(operand.into(), kind), from, height)
+                self.make_expr(ExprKind::Cast(operand.into(), data_type), start, height)
             }
             "exists" if is_call => {
-                self.at += 2;
-                let (query, below) = self.subquery()?;
-                self.needs_sign(")")?;
-                self.node(ExprKind::Exists(query), from, below)
+                self.pos += 2;
+                let (query, child_height) = self.parse_subquery()?;
+                self.expect_symbol(")")?;
+                self.make_expr(ExprKind::Exists(query), start, child_height)
             }
             "x" if is_typed && self.dialect.is_sqlite() => {
-                self.at += 1;
-                let Kind::Text(digits) = &self.peek().kind else {
+                self.pos += 1;
+                let TokenKind::StringLiteral(digits) = &self.peek().kind else {
                     return Err(self.unexpected("digits"));
                 };
-                let bytes = bytes_of(digits);
-                self.at += 1;
-                let span = from.upto(self.last());
-                let bytes =
-                    bytes.ok_or_else(|| Problem::at(span, "two hexadecimal digits make a byte"))?;
-                self.node(ExprKind::Literal(Value::Bytes(bytes.into())), from, 0)
+                let bytes = decode_hex(digits);
+                self.pos += 1;
+                let span = start.through(self.prev_span());
+                let bytes = bytes
+                    .ok_or_else(|| SqlError::at(span, "two hexadecimal digits make a byte"))?;
+                self.make_expr(ExprKind::Literal(Value::Bytes(bytes.into())), start, 0)
             }
             "date" | "timestamp" | "timestamptz" | "interval"
                 if is_typed && !self.dialect.is_sqlite() =>
             {
-                self.time(from)
+                self.parse_temporal_literal(start)
             }
-            "timestamp" if self.is_ahead(2, "time") && self.is_ahead(3, "zone") => self.time(from),
-            "time" if is_typed => Err(Problem::at(from, format!("there is no type {word} yet"))
+            "timestamp" if self.nth_at_keyword(2, "time") && self.nth_at_keyword(3, "zone") => {
+                self.parse_temporal_literal(start)
+            }
+            "time" if is_typed => Err(SqlError::at(start, format!("there is no type {word} yet"))
                 .hint("there are DATE, TIMESTAMP and INTERVAL")),
             "now" | "current_timestamp" | "current_date"
                 if (is_call || word != "now") && !self.dialect.is_sqlite() =>
             {
-                self.at += 1;
-                if self.takes_sign("(") {
-                    self.needs_sign(")")?;
+                self.pos += 1;
+                if self.eat_symbol("(") {
+                    self.expect_symbol(")")?;
                 }
-                let kind = if word == "current_date" { Type::Date } else { Type::Zoned };
-                let now = cast(&Value::text(NOW), kind, self.dialect)?;
-                self.node(ExprKind::Literal(now), from, 0)
+                let data_type = if word == "current_date" { Type::Date } else { Type::TimestampTz };
+                let now = cast(&Value::text(NOW), data_type, self.dialect)?;
+                self.make_expr(ExprKind::Literal(now), start, 0)
             }
-            "extract" if is_call && !self.dialect.is_sqlite() => self.extract(from),
-            _ if is_call && !Self::is_reserved(&word) => self.call(),
+            "extract" if is_call && !self.dialect.is_sqlite() => self.parse_extract(start),
+            _ if is_call && !Self::is_reserved(&word) => self.parse_call(),
             // Reserved keywords that are also function names.
-            "left" | "right" | "values" if is_call => self.call(),
+            "left" | "right" | "values" if is_call => self.parse_call(),
             _ if Self::is_reserved(&word) => Err(self.unexpected("an expression")),
-            _ => self.named(),
+            _ => self.parse_column_ref(),
         }
     }
 
     /// Parses `DATE '2024-01-31'` or `INTERVAL '3' MONTH`.
-    fn time(&mut self, from: Span) -> Outcome<Expr> {
-        let kind = self.kind()?;
-        let Kind::Text(text) = &self.peek().kind else { return Err(self.unexpected("a text")) };
+    fn parse_temporal_literal(&mut self, start: Span) -> SqlResult<Expr> {
+        let data_type = self.parse_data_type()?;
+        let TokenKind::StringLiteral(text) = &self.peek().kind else {
+            return Err(self.unexpected("a text"));
+        };
         let mut text = text.clone();
-        self.at += 1;
+        self.pos += 1;
         let units = ["year", "month", "day", "hour", "minute", "second"];
-        if let (Type::Interval, Some(unit)) = (kind, units.iter().find(|it| self.is(it))) {
-            self.at += 1;
-            if self.is("to") || !is_whole(&text) {
+        if let (Type::Interval, Some(unit)) =
+            (data_type, units.iter().find(|it| self.at_keyword(it)))
+        {
+            self.pos += 1;
+            if self.at_keyword("to") || !is_integer(&text) {
                 let message = format!("before {} stands a whole number", unit.to_uppercase());
-                return Err(Problem::at(from.upto(self.last()), message)
+                return Err(SqlError::at(start.through(self.prev_span()), message)
                     .hint("INTERVAL '3 days 04:05' says all in one text"));
             }
             text = format!("{} {unit}", text.trim());
         }
-        let value = cast(&Value::text(&text), kind, self.dialect);
-        let span = from.upto(self.last());
-        let value = value.map_err(|it| it.placed(span))?;
-        self.node(ExprKind::Literal(value), from, 0)
+        let value = cast(&Value::text(&text), data_type, self.dialect);
+        let span = start.through(self.prev_span());
+        let value = value.map_err(|it| it.with_span(span))?;
+        self.make_expr(ExprKind::Literal(value), start, 0)
     }
 
     /// Rewrites `EXTRACT(field FROM x)` to `extract('field', x)`.
-    fn extract(&mut self, from: Span) -> Outcome<Expr> {
-        let name = Name { text: "extract".into(), span: from };
-        self.at += 2;
+    fn parse_extract(&mut self, start: Span) -> SqlResult<Expr> {
+        let name = Ident { text: "extract".into(), span: start };
+        self.pos += 2;
         let span = self.peek().span;
-        let part = match &self.peek().kind {
-            Kind::Text(part) => part.to_lowercase(),
-            Kind::Word => self.word().to_lowercase(),
+        let field = match &self.peek().kind {
+            TokenKind::StringLiteral(field) => field.to_lowercase(),
+            TokenKind::Word => self.peek_word().to_lowercase(),
             _ => return Err(self.unexpected("a part such as YEAR")),
         };
-        self.at += 1;
-        let part = self.node(ExprKind::Literal(Value::text(&part)), span, 0)?;
-        self.needs("from")?;
-        let time = self.expression()?;
-        self.needs_sign(")")?;
+        self.pos += 1;
+        let field = self.make_expr(ExprKind::Literal(Value::text(&field)), span, 0)?;
+        self.expect_keyword("from")?;
+        let time = self.parse_expr()?;
+        self.expect_symbol(")")?;
         let height = time.height;
-        let arguments = vec![part, time];
+        let arguments = vec![field, time];
         let (star, distinct, filter, over) = (false, false, None, None);
-        let call = Call { name, arguments, star, distinct, filter, over };
-        self.node(ExprKind::Call(call.into()), from, height)
+        let call = FunctionCall { name, arguments, star, distinct, filter, over };
+        self.make_expr(ExprKind::Call(call.into()), start, height)
     }
 
-    fn named(&mut self) -> Outcome<Expr> {
-        let name = self.name("a column")?;
-        let from = name.span;
-        let kind = if self.takes_sign(".") {
-            ExprKind::Column(Some(name), self.name("a column")?)
+    fn parse_column_ref(&mut self) -> SqlResult<Expr> {
+        let name = self.parse_ident("a column")?;
+        let start = name.span;
+        let kind = if self.eat_symbol(".") {
+            ExprKind::Column(Some(name), self.parse_ident("a column")?)
         } else {
             ExprKind::Column(None, name)
         };
-        self.node(kind, from, 0)
+        self.make_expr(kind, start, 0)
     }
 
-    fn case(&mut self) -> Outcome<Expr> {
-        let from = self.peek().span;
-        self.at += 1;
+    fn parse_case(&mut self) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        self.pos += 1;
         let mut height = 0;
         let mut part = |parser: &mut Self| {
-            let part = parser.expression()?;
+            let part = parser.parse_expr()?;
             height = height.max(part.height);
             Ok(part)
         };
-        let operand = if self.is("when") { None } else { Some(Box::new(part(self)?)) };
+        let operand = if self.at_keyword("when") { None } else { Some(Box::new(part(self)?)) };
         let mut arms = Vec::new();
-        while self.takes("when") {
+        while self.eat_keyword("when") {
             let when = part(self)?;
-            self.needs("then")?;
+            self.expect_keyword("then")?;
             arms.push((when, part(self)?));
         }
         if arms.is_empty() {
             return Err(self.unexpected("WHEN"));
         }
-        let otherwise = if self.takes("else") { Some(Box::new(part(self)?)) } else { None };
-        self.needs("end")?;
-        self.node(ExprKind::Case(operand, arms, otherwise), from, height)
+        let otherwise = if self.eat_keyword("else") { Some(Box::new(part(self)?)) } else { None };
+        self.expect_keyword("end")?;
+        self.make_expr(ExprKind::Case(operand, arms, otherwise), start, height)
     }
 
-    fn call(&mut self) -> Outcome<Expr> {
+    fn parse_call(&mut self) -> SqlResult<Expr> {
         let span = self.peek().span;
-        let name = Name { text: self.word().to_lowercase(), span };
-        self.at += 2;
-        let star = self.takes_sign("*");
-        let distinct = !star && self.takes("distinct");
+        let name = Ident { text: self.peek_word().to_lowercase(), span };
+        self.pos += 2;
+        let star = self.eat_symbol("*");
+        let distinct = !star && self.eat_keyword("distinct");
         if !distinct && !star {
-            self.takes("all");
+            self.eat_keyword("all");
         }
         let mut arguments = Vec::new();
-        if !star && !self.is_sign(")") {
-            arguments = self.listed(Self::expression)?;
+        if !star && !self.at_symbol(")") {
+            arguments = self.parse_comma_separated(Self::parse_expr)?;
         }
         // The standard's form: substring(text FROM start FOR length).
         for (before, word) in [(1, "from"), (2, "for")] {
-            if name.text == "substring" && arguments.len() == before && self.takes(word) {
-                arguments.push(self.expression()?);
+            if name.text == "substring" && arguments.len() == before && self.eat_keyword(word) {
+                arguments.push(self.parse_expr()?);
             }
         }
-        self.needs_sign(")")?;
+        self.expect_symbol(")")?;
         let mut filter = None;
-        if self.is("filter") && matches!(self.ahead(1).kind, Kind::Sign("(")) {
-            self.at += 2;
-            self.needs("where")?;
-            filter = Some(self.expression()?);
-            self.needs_sign(")")?;
+        if self.at_keyword("filter") && matches!(self.peek_nth(1).kind, TokenKind::Symbol("(")) {
+            self.pos += 2;
+            self.expect_keyword("where")?;
+            filter = Some(self.parse_expr()?);
+            self.expect_symbol(")")?;
         }
-        let over = self.over()?;
+        let over = self.parse_over()?;
         let parts = arguments.iter().chain(&filter);
-        let parts = parts.chain(over.iter().flat_map(Window::exprs));
+        let parts = parts.chain(over.iter().flat_map(WindowSpec::exprs));
         let height = parts.fold(0, |height, it| height.max(it.height));
-        let call = Call { name, arguments, star, distinct, filter, over };
-        self.node(ExprKind::Call(call.into()), span, height)
+        let call = FunctionCall { name, arguments, star, distinct, filter, over };
+        self.make_expr(ExprKind::Call(call.into()), span, height)
     }
 
     /// Length modifiers are ignored, except for NUMERIC.
-    pub(super) fn kind(&mut self) -> Outcome<Type> {
+    pub(super) fn parse_data_type(&mut self) -> SqlResult<Type> {
         let span = self.peek().span;
-        let word = self.word().to_ascii_lowercase();
-        let Some(kind) = Type::named(&word, self.dialect) else {
+        let word = self.peek_word().to_ascii_lowercase();
+        let Some(data_type) = Type::from_name(&word, self.dialect) else {
             let message = if word.is_empty() {
-                self.found("a type")
+                self.expected_message("a type")
             } else {
                 format!("there is no type {word}")
             };
-            let advice = "there are INTEGER, BIGINT, NUMERIC, DOUBLE PRECISION, TEXT, BOOLEAN, DATE, TIMESTAMP and INTERVAL";
-            return Err(Problem::at(span, message).hint(advice));
+            let hint = "there are INTEGER, BIGINT, NUMERIC, DOUBLE PRECISION, TEXT, BOOLEAN, DATE, TIMESTAMP and INTERVAL";
+            return Err(SqlError::at(span, message).hint(hint));
         };
-        self.at += 1;
-        self.takes("precision");
-        self.takes("varying");
-        self.takes("unsigned");
-        if kind.is_time() {
-            if kind == Type::Timestamp && self.takes_all(&["with", "time", "zone"]) {
-                return Ok(Type::Zoned);
+        self.pos += 1;
+        self.eat_keyword("precision");
+        self.eat_keyword("varying");
+        self.eat_keyword("unsigned");
+        if data_type.is_temporal() {
+            if data_type == Type::Timestamp && self.eat_keywords(&["with", "time", "zone"]) {
+                return Ok(Type::TimestampTz);
             }
-            self.takes_all(&["without", "time", "zone"]);
-            if self.is_sign("(") || self.is("with") && self.is_ahead(1, "time") {
-                let what = if self.is_sign("(") { "precision" } else { "time zone" };
-                let message = format!("{} has no {what} yet", kind.word());
-                return Err(Problem::at(self.peek().span, message));
+            self.eat_keywords(&["without", "time", "zone"]);
+            if self.at_symbol("(") || self.at_keyword("with") && self.nth_at_keyword(1, "time") {
+                let modifier = if self.at_symbol("(") { "precision" } else { "time zone" };
+                let message = format!("{} has no {modifier} yet", data_type.name());
+                return Err(SqlError::at(self.peek().span, message));
             }
         }
-        if kind.is_exact() && self.takes_sign("(") {
-            return self.digits(span);
+        if data_type.is_decimal() && self.eat_symbol("(") {
+            return self.parse_precision_and_scale(span);
         }
-        if self.takes_sign("(") {
-            self.listed(|parser| parser.number(false, span))?;
-            self.needs_sign(")")?;
+        if self.eat_symbol("(") {
+            self.parse_comma_separated(|parser| parser.parse_number(false, span))?;
+            self.expect_symbol(")")?;
         }
-        Ok(kind)
+        Ok(data_type)
     }
 
-    fn digits(&mut self, from: Span) -> Outcome<Type> {
-        let sizes = self.listed(|parser| {
-            let negative = parser.takes_sign("-");
-            match parser.number(negative, from)?.kind {
+    fn parse_precision_and_scale(&mut self, start: Span) -> SqlResult<Type> {
+        let sizes = self.parse_comma_separated(|parser| {
+            let negative = parser.eat_symbol("-");
+            match parser.parse_number(negative, start)?.kind {
                 ExprKind::Literal(Value::Integer(size)) => Ok(size),
                 _ => Ok(i64::MAX),
             }
         })?;
-        self.needs_sign(")")?;
-        let most = limit::DIGITS as i64;
+        self.expect_symbol(")")?;
+        let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
         match sizes[..] {
-            [precision] if (1..=most).contains(&precision) => {
+            [precision] if (1..=max_digits).contains(&precision) => {
                 Ok(Type::Decimal(Some((precision as u16, 0))))
             }
-            [precision, scale] if (1..=most).contains(&precision) && scale.abs() <= most => {
+            [precision, scale]
+                if (1..=max_digits).contains(&precision) && scale.abs() <= max_digits =>
+            {
                 Ok(Type::Decimal(Some((precision as u16, scale as i16))))
             }
             _ => {
                 let message = format!(
-                    "NUMERIC takes 1 to {most} digits, and up to {most} of them behind the point"
+                    "NUMERIC takes 1 to {max_digits} digits, and up to {max_digits} of them behind the point"
                 );
-                Err(Problem::at(from.upto(self.last()), message)
+                Err(SqlError::at(start.through(self.prev_span()), message)
                     .hint("NUMERIC(10, 2) has eight digits before its point and two behind it"))
             }
         }
     }
 
     /// Increments `query_depth` and checks the limit. The caller decrements it.
-    pub(super) fn enter_query(&mut self) -> Outcome<()> {
-        self.queries += 1;
-        if self.queries > limit::QUERIES {
-            let message =
-                format!("queries stand in each other deeper than {} levels", limit::QUERIES);
-            return Err(Problem::at(self.peek().span, message));
+    pub(super) fn enter_query(&mut self) -> SqlResult<()> {
+        self.query_depth += 1;
+        if self.query_depth > limits::MAX_QUERY_DEPTH {
+            let message = format!(
+                "queries stand in each other deeper than {} levels",
+                limits::MAX_QUERY_DEPTH
+            );
+            return Err(SqlError::at(self.peek().span, message));
         }
         Ok(())
     }
 }
 
-fn is_whole(text: &str) -> bool {
+fn is_integer(text: &str) -> bool {
     text.trim().parse::<i64>().is_ok()
 }

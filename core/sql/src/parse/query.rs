@@ -2,196 +2,205 @@
 
 use super::Parser;
 use super::ast::{
-    Expr, From, Item, Named, Order, Part, Query, Select, SetKind, SetOperator, Source, SourceKind,
+    Cte, Expr, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperator, TableRef,
+    TableRefKind, TableWithJoins,
 };
-use super::lexer::Kind;
+use super::lexer::TokenKind;
 use super::statement::{Delete, Insert, Statement, Update};
-use crate::limit;
-use crate::problem::{Outcome, Problem, Span};
+use crate::error::{Span, SqlError, SqlResult};
+use crate::limits;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
 
 impl Parser<'_> {
-    pub(super) fn query(&mut self) -> Outcome<Query> {
+    pub(super) fn parse_query(&mut self) -> SqlResult<Query> {
         self.enter_query()?;
-        let with = self.with()?;
-        self.behind(with)
+        let with = self.parse_ctes()?;
+        self.parse_query_body(with)
     }
 
     /// Parses WITH followed by a query or a DML statement.
-    pub(super) fn with_names(&mut self) -> Outcome<Statement> {
+    pub(super) fn parse_with_statement(&mut self) -> SqlResult<Statement> {
         self.enter_query()?;
-        let with = self.with()?;
-        let is = |word: &&&str| self.is(word);
+        let with = self.parse_ctes()?;
+        let is = |word: &&&str| self.at_keyword(word);
         let Some(verb) = ["insert", "replace", "update", "delete"].iter().find(is) else {
-            return self.behind(with).map(Statement::Query);
+            return self.parse_query_body(with).map(Statement::Query);
         };
-        self.queries -= 1;
+        self.query_depth -= 1;
         let mut statement = match *verb {
-            "update" => self.update()?,
-            "delete" => self.delete()?,
-            _ => self.insert()?,
+            "update" => self.parse_update()?,
+            "delete" => self.parse_delete()?,
+            _ => self.parse_insert()?,
         };
-        if let Statement::Insert(Insert { with: own, .. })
-        | Statement::Update(Update { with: own, .. })
-        | Statement::Delete(Delete { with: own, .. }) = &mut statement
+        if let Statement::Insert(Insert { with: ctes, .. })
+        | Statement::Update(Update { with: ctes, .. })
+        | Statement::Delete(Delete { with: ctes, .. }) = &mut statement
         {
-            *own = with;
+            *ctes = with;
         }
         Ok(statement)
     }
 
     /// Parses the query after its WITH clause, and undoes the caller's `enter_query`.
-    fn behind(&mut self, with: Vec<Named>) -> Outcome<Query> {
-        let first = self.part()?;
+    fn parse_query_body(&mut self, with: Vec<Cte>) -> SqlResult<Query> {
+        let first = self.parse_query_term()?;
         let mut rest = Vec::new();
-        while let Some(operator) = self.set_operator() {
-            if rest.len() + 1 >= limit::UNIONS {
-                let message = format!("a query joins more than {} others", limit::UNIONS);
-                return Err(Problem::at(self.peek().span, message));
+        while let Some(operator) = self.parse_set_operator() {
+            if rest.len() + 1 >= limits::MAX_SET_OPERANDS {
+                let message =
+                    format!("a query joins more than {} others", limits::MAX_SET_OPERANDS);
+                return Err(SqlError::at(self.peek().span, message));
             }
-            rest.push((operator, self.part()?));
+            rest.push((operator, self.parse_query_term()?));
         }
-        let order = if self.takes_all(&["order", "by"]) {
-            self.listed(Self::order_key)?
+        let order_by = if self.eat_keywords(&["order", "by"]) {
+            self.parse_comma_separated(Self::parse_order_by_expr)?
         } else {
             Vec::new()
         };
         let (mut limit, mut offset) = (None, None);
         let mut locks = Vec::new();
         loop {
-            if self.is("for") {
-                locks.push(self.locking()?);
-            } else if limit.is_none() && self.takes("limit") {
-                if self.takes("all") {
+            if self.at_keyword("for") {
+                locks.push(self.parse_locking_clause()?);
+            } else if limit.is_none() && self.eat_keyword("limit") {
+                if self.eat_keyword("all") {
                     continue;
                 }
-                let first = self.expression()?;
+                let first = self.parse_expr()?;
                 // SQLite's LIMIT offset, count.
-                if self.dialect.is_sqlite() && self.takes_sign(",") {
+                if self.dialect.is_sqlite() && self.eat_symbol(",") {
                     offset = Some(first);
-                    limit = Some(self.expression()?);
+                    limit = Some(self.parse_expr()?);
                 } else {
                     limit = Some(first);
                 }
-            } else if offset.is_none() && self.takes("offset") {
-                offset = Some(self.expression()?);
-                if !self.takes("rows") {
-                    self.takes("row");
+            } else if offset.is_none() && self.eat_keyword("offset") {
+                offset = Some(self.parse_expr()?);
+                if !self.eat_keyword("rows") {
+                    self.eat_keyword("row");
                 }
-            } else if limit.is_none() && self.takes("fetch") {
-                if !self.takes("first") {
-                    self.needs("next")?;
+            } else if limit.is_none() && self.eat_keyword("fetch") {
+                if !self.eat_keyword("first") {
+                    self.expect_keyword("next")?;
                 }
-                limit = Some(self.expression()?);
-                if !self.takes("rows") {
-                    self.needs("row")?;
+                limit = Some(self.parse_expr()?);
+                if !self.eat_keyword("rows") {
+                    self.expect_keyword("row")?;
                 }
-                self.needs("only")?;
+                self.expect_keyword("only")?;
             } else {
                 break;
             }
         }
-        self.queries -= 1;
-        Ok(Query { with, first, rest, order, limit, offset, locks })
+        self.query_depth -= 1;
+        Ok(Query { with, first, rest, order_by, limit, offset, locks })
     }
 
-    fn with(&mut self) -> Outcome<Vec<Named>> {
-        if !self.takes("with") {
+    fn parse_ctes(&mut self) -> SqlResult<Vec<Cte>> {
+        if !self.eat_keyword("with") {
             return Ok(Vec::new());
         }
-        let recursive = self.takes("recursive");
-        self.listed(|parser| {
-            let name = parser.name("a query")?;
-            let columns = if parser.is_sign("(") { parser.names("a column")? } else { Vec::new() };
-            parser.needs("as")?;
-            if !parser.takes("materialized") {
-                parser.takes_all(&["not", "materialized"]);
+        let recursive = self.eat_keyword("recursive");
+        self.parse_comma_separated(|parser| {
+            let name = parser.parse_ident("a query")?;
+            let columns = if parser.at_symbol("(") {
+                parser.parse_ident_list("a column")?
+            } else {
+                Vec::new()
+            };
+            parser.expect_keyword("as")?;
+            if !parser.eat_keyword("materialized") {
+                parser.eat_keywords(&["not", "materialized"]);
             }
-            parser.needs_sign("(")?;
-            let query = parser.query()?;
-            parser.needs_sign(")")?;
-            if recursive && (parser.is("search") || parser.is("cycle")) {
-                let message = format!("there is no {} yet", parser.word().to_uppercase());
-                return Err(Problem::at(parser.peek().span, message)
+            parser.expect_symbol("(")?;
+            let query = parser.parse_query()?;
+            parser.expect_symbol(")")?;
+            if recursive && (parser.at_keyword("search") || parser.at_keyword("cycle")) {
+                let message = format!("there is no {} yet", parser.peek_word().to_uppercase());
+                return Err(SqlError::at(parser.peek().span, message)
                     .hint("a column with the way so far can tell the order, and find circles"));
             }
-            Ok(Named { name, columns, query, recursive })
+            Ok(Cte { name, columns, query, recursive })
         })
     }
 
-    fn set_operator(&mut self) -> Option<SetOperator> {
-        let kind = if self.takes("union") {
+    fn parse_set_operator(&mut self) -> Option<SetOperator> {
+        let kind = if self.eat_keyword("union") {
             SetKind::Union
-        } else if self.takes("except") {
+        } else if self.eat_keyword("except") {
             SetKind::Except
-        } else if self.takes("intersect") {
+        } else if self.eat_keyword("intersect") {
             SetKind::Intersect
         } else {
             return None;
         };
-        let all = self.takes("all");
+        let all = self.eat_keyword("all");
         if !all {
-            self.takes("distinct");
+            self.eat_keyword("distinct");
         }
         Some(SetOperator { kind, all })
     }
 
-    fn part(&mut self) -> Outcome<Part> {
-        let from = self.peek().span;
-        if self.takes_sign("(") {
-            let query = self.query()?;
-            self.needs_sign(")")?;
-            return Ok(Part::Query(query.into()));
+    fn parse_query_term(&mut self) -> SqlResult<QueryTerm> {
+        let start = self.peek().span;
+        if self.eat_symbol("(") {
+            let query = self.parse_query()?;
+            self.expect_symbol(")")?;
+            return Ok(QueryTerm::Query(query.into()));
         }
-        if self.takes("values") {
-            let rows = self.listed(|parser| {
-                parser.needs_sign("(")?;
-                let row = parser.listed(Self::value)?;
-                parser.needs_sign(")")?;
+        if self.eat_keyword("values") {
+            let rows = self.parse_comma_separated(|parser| {
+                parser.expect_symbol("(")?;
+                let row = parser.parse_comma_separated(Self::parse_expr_or_default)?;
+                parser.expect_symbol(")")?;
                 Ok(row)
             })?;
-            return Ok(Part::Values(rows, from.upto(self.last())));
+            return Ok(QueryTerm::Values(rows, start.through(self.prev_span())));
         }
-        if self.takes("table") {
-            return Ok(self.whole_table()?.first);
+        if self.eat_keyword("table") {
+            return Ok(self.parse_table_as_query()?.first);
         }
-        self.needs("select")?;
-        let mut select = self.select(from)?;
-        select.span = from.upto(self.last());
-        Ok(Part::Select(select))
+        self.expect_keyword("select")?;
+        let mut select = self.parse_select(start)?;
+        select.span = start.through(self.prev_span());
+        Ok(QueryTerm::Select(select))
     }
 
-    fn select(&mut self, span: Span) -> Outcome<Box<Select>> {
-        let mut distinct = self.takes("distinct");
-        let mut first_of = Vec::new();
-        if distinct && self.is("on") && matches!(self.ahead(1).kind, Kind::Sign("(")) {
-            self.at += 2;
-            first_of = self.listed(Self::expression)?;
-            self.needs_sign(")")?;
+    fn parse_select(&mut self, span: Span) -> SqlResult<Box<Select>> {
+        let mut distinct = self.eat_keyword("distinct");
+        let mut distinct_on = Vec::new();
+        if distinct
+            && self.at_keyword("on")
+            && matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
+        {
+            self.pos += 2;
+            distinct_on = self.parse_comma_separated(Self::parse_expr)?;
+            self.expect_symbol(")")?;
             distinct = false;
         } else if !distinct {
-            self.takes("all");
+            self.eat_keyword("all");
         }
-        let items = self.listed(Self::item)?;
-        let from = if self.takes("from") { self.sources()? } else { Vec::new() };
-        let filter = if self.takes("where") { Some(self.expression()?) } else { None };
-        let group = if self.takes_all(&["group", "by"]) {
-            self.listed(Self::expression)?
+        let items = self.parse_comma_separated(Self::parse_select_item)?;
+        let from = if self.eat_keyword("from") { self.parse_from_list()? } else { Vec::new() };
+        let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
+        let group_by = if self.eat_keywords(&["group", "by"]) {
+            self.parse_comma_separated(Self::parse_expr)?
         } else {
             Vec::new()
         };
-        let having = if self.takes("having") { Some(self.expression()?) } else { None };
-        let windows = self.windows()?;
+        let having = if self.eat_keyword("having") { Some(self.parse_expr()?) } else { None };
+        let windows = self.parse_window_clause()?;
         Ok(Box::new(Select {
             distinct,
-            first_of,
+            distinct_on,
             items,
             from,
             filter,
-            group,
+            group_by,
             having,
             windows,
             span,
@@ -199,77 +208,77 @@ impl Parser<'_> {
     }
 
     /// One item of SELECT or RETURNING.
-    pub(super) fn item(&mut self) -> Outcome<Item> {
+    pub(super) fn parse_select_item(&mut self) -> SqlResult<SelectItem> {
         let span = self.peek().span;
-        if self.takes_sign("*") {
-            return Ok(Item::Star(None, span));
+        if self.eat_symbol("*") {
+            return Ok(SelectItem::Star(None, span));
         }
-        let is_dotted = matches!(self.ahead(1).kind, Kind::Sign("."));
-        if is_dotted && matches!(self.ahead(2).kind, Kind::Sign("*")) {
-            let table = self.table()?;
-            self.at += 2;
-            return Ok(Item::Star(Some(table), span.upto(self.last())));
+        let is_dotted = matches!(self.peek_nth(1).kind, TokenKind::Symbol("."));
+        if is_dotted && matches!(self.peek_nth(2).kind, TokenKind::Symbol("*")) {
+            let table = self.parse_table_name()?;
+            self.pos += 2;
+            return Ok(SelectItem::Star(Some(table), span.through(self.prev_span())));
         }
-        let expr = self.expression()?;
-        let name = if self.takes("as") {
-            match self.takes_name() {
+        let expr = self.parse_expr()?;
+        let name = if self.eat_keyword("as") {
+            match self.eat_ident() {
                 Some(name) => Some(name),
-                None => Some(self.any_word("a name")?),
+                None => Some(self.parse_label("a name")?),
             }
         } else {
-            self.takes_name()
+            self.eat_ident()
         };
-        Ok(Item::Expr(expr, name))
+        Ok(SelectItem::Expr(expr, name))
     }
 
     /// Parses an alias after AS, where reserved keywords are allowed.
-    fn any_word(&mut self, what: &str) -> Outcome<super::ast::Name> {
-        let (span, text) = (self.peek().span, self.word().to_lowercase());
+    fn parse_label(&mut self, expected: &str) -> SqlResult<super::ast::Ident> {
+        let (span, text) = (self.peek().span, self.peek_word().to_lowercase());
         if text.is_empty() {
-            return Err(self.unexpected(what));
+            return Err(self.unexpected(expected));
         }
-        self.at += 1;
-        Ok(super::ast::Name { text, span })
+        self.pos += 1;
+        Ok(super::ast::Ident { text, span })
     }
 
-    pub(super) fn order_key(&mut self) -> Outcome<Order> {
-        let by = self.expression()?;
-        let descending = self.takes("desc");
+    pub(super) fn parse_order_by_expr(&mut self) -> SqlResult<OrderByExpr> {
+        let expr = self.parse_expr()?;
+        let descending = self.eat_keyword("desc");
         if !descending {
-            self.takes("asc");
+            self.eat_keyword("asc");
         }
         let mut nulls_first = None;
-        if self.takes("nulls") {
-            nulls_first = Some(self.takes("first"));
+        if self.eat_keyword("nulls") {
+            nulls_first = Some(self.eat_keyword("first"));
             if nulls_first == Some(false) {
-                self.needs("last")?;
+                self.expect_keyword("last")?;
             }
         }
-        Ok(Order { by, descending, nulls_first })
+        Ok(OrderByExpr { expr, descending, nulls_first })
     }
 
     /// Parses a table name `t` as `SELECT * FROM t`.
-    pub(super) fn whole_table(&mut self) -> Outcome<Query> {
-        let name = self.table()?;
+    pub(super) fn parse_table_as_query(&mut self) -> SqlResult<Query> {
+        let name = self.parse_table_name()?;
         let span = name.span;
-        let kind = SourceKind::Named(name);
-        let source = Source { kind, alias: None, columns: Vec::new(), lateral: false, span };
+        let kind = TableRefKind::Named(name);
+        let source = TableRef { kind, alias: None, columns: Vec::new(), lateral: false, span };
         let select = Select {
             distinct: false,
-            first_of: Vec::new(),
-            items: vec![Item::Star(None, span)],
-            from: vec![From { first: source, joins: Vec::new() }],
+            distinct_on: Vec::new(),
+            items: vec![SelectItem::Star(None, span)],
+            from: vec![TableWithJoins { first: source, joins: Vec::new() }],
             filter: None,
-            group: Vec::new(),
+            group_by: Vec::new(),
             having: None,
             windows: Vec::new(),
             span,
         };
         Ok(Query {
             with: Vec::new(),
-            first: Part::Select(select.into()),
+            first: QueryTerm::Select(select.into()),
             rest: Vec::new(),
-            order: Vec::new(),
+            order_by: Vec::new(),
             limit: None::<Expr>,
             offset: None,
             locks: Vec::new(),

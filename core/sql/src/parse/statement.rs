@@ -1,7 +1,7 @@
 //! Syntax tree for statements.
 
-use super::ast::{Expr, From, Item, Name, Named, Query};
-use crate::problem::Span;
+use super::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
+use crate::error::Span;
 use crate::value::Type;
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -11,30 +11,30 @@ use alloc::vec::Vec;
 pub enum Statement {
     /// SELECT, VALUES or WITH.
     Query(Query),
-    Explain(Explain, Box<Self>),
+    Explain(ExplainOptions, Box<Self>),
     CreateTable(CreateTable),
     CreateIndex(CreateIndex),
     CreateView(CreateView),
-    Drop(Drop),
+    Drop(DropStatement),
     /// INSERT or REPLACE.
     Insert(Insert),
     Update(Update),
     Delete(Delete),
     /// REINDEX. A no-op, since indexes never need rebuilding.
-    Reindex(Option<Name>),
-    Control(Control),
-    Alter(Name, Alteration),
+    Reindex(Option<Ident>),
+    Transaction(TransactionControl),
+    AlterTable(Ident, AlterTableAction),
     /// Brings an ASYNC index up to date.
-    Refresh(Name),
+    RefreshIndex(Ident),
     /// SET of a session option, or RESET if there is no value.
-    Set(Name, Option<Name>),
+    Set(Ident, Option<Ident>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Alteration {
+pub enum AlterTableAction {
     /// ADD COLUMN or ADD CONSTRAINT, represented as a table with only that element.
     Add(Box<CreateTable>),
-    Drop(Name),
+    DropColumn(Ident),
     Shard(ShardBy),
 }
 
@@ -50,40 +50,40 @@ pub enum IndexScope {
 
 /// The inline CSV of a COPY statement.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Csv {
+pub struct CopyData {
     pub text: String,
     /// Whether to skip the first record.
     pub header: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Control {
+pub enum TransactionControl {
     /// BEGIN or START TRANSACTION.
-    Begin(Modes),
+    Begin(TransactionModes),
     /// SET TRANSACTION.
-    Set(Modes),
+    Set(TransactionModes),
     /// COMMIT or END.
     Commit,
     /// ROLLBACK or ABORT.
     Rollback,
-    Mark(Name),
-    Release(Name),
-    Back(Name),
+    Savepoint(Ident),
+    Release(Ident),
+    RollbackTo(Ident),
     /// PREPARE TRANSACTION with its global transaction identifier.
     Prepare(String),
     /// COMMIT PREPARED (true) or ROLLBACK PREPARED.
-    Finish(String, bool),
+    FinishPrepared(String, bool),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Modes {
-    pub level: Option<Level>,
+pub struct TransactionModes {
+    pub level: Option<IsolationLevel>,
     pub read_only: Option<bool>,
     pub deferrable: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Level {
+pub enum IsolationLevel {
     /// One snapshot per statement.
     #[default]
     ReadCommitted,
@@ -93,7 +93,7 @@ pub enum Level {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Explain {
+pub struct ExplainOptions {
     /// FORMAT JSON.
     pub json: bool,
     /// Execute the statement and report actual measurements.
@@ -102,13 +102,13 @@ pub struct Explain {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateTable {
-    pub name: Name,
-    pub unless_exists: bool,
-    pub columns: Vec<ColumnSpec>,
+    pub name: Ident,
+    pub if_not_exists: bool,
+    pub columns: Vec<ColumnDef>,
     /// Unique constraints; the flag marks the primary key.
-    pub keys: Vec<(Vec<Name>, bool)>,
+    pub keys: Vec<(Vec<Ident>, bool)>,
     pub checks: Vec<Expr>,
-    pub foreign: Vec<ForeignKey>,
+    pub foreign_keys: Vec<ForeignKey>,
     pub sharding: Option<ShardBy>,
     /// AS SELECT.
     pub query: Option<Box<Query>>,
@@ -117,14 +117,14 @@ pub struct CreateTable {
 impl CreateTable {
     /// An empty table definition.
     #[must_use]
-    pub fn named(name: Name) -> Self {
+    pub fn named(name: Ident) -> Self {
         Self {
             name,
-            unless_exists: false,
+            if_not_exists: false,
             columns: Vec::new(),
             keys: Vec::new(),
             checks: Vec::new(),
-            foreign: Vec::new(),
+            foreign_keys: Vec::new(),
             sharding: None,
             query: None,
         }
@@ -133,35 +133,35 @@ impl CreateTable {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ForeignKey {
-    pub columns: Vec<Name>,
+    pub columns: Vec<Ident>,
     /// The referenced table.
-    pub table: Name,
+    pub table: Ident,
     /// Empty means the primary key.
-    pub targets: Vec<Name>,
-    pub on_delete: Orphan,
-    pub on_update: Orphan,
+    pub referenced_columns: Vec<Ident>,
+    pub on_delete: ReferentialAction,
+    pub on_update: ReferentialAction,
 }
 
 /// The action of ON DELETE or ON UPDATE.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Orphan {
+pub enum ReferentialAction {
     /// NO ACTION or RESTRICT: the statement fails.
     #[default]
-    Refuse,
+    Restrict,
     Cascade,
-    Null,
+    SetNull,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct ColumnSpec {
-    pub name: Name,
-    pub kind: Type,
+pub struct ColumnDef {
+    pub name: Ident,
+    pub data_type: Type,
     /// Whether the column aliases the row ID when it is the primary key: SQLite's INTEGER,
     /// PostgreSQL's SERIAL.
-    pub is_integer: bool,
+    pub can_alias_rowid: bool,
     /// SERIAL, AS IDENTITY, or DEFAULT gen_random_uuid().
-    pub counts: bool,
-    pub required: bool,
+    pub is_identity: bool,
+    pub not_null: bool,
     pub default: Option<Expr>,
 }
 
@@ -169,61 +169,61 @@ pub struct ColumnSpec {
 pub struct ShardBy {
     pub span: Span,
     /// The shard key.
-    pub columns: Vec<Name>,
-    pub how: ShardHow,
+    pub columns: Vec<Ident>,
+    pub method: ShardMethod,
     /// The SUBPARTITION BY clause and the SUBPARTITIONS count.
-    pub sub: Option<Box<(Self, Expr)>>,
+    pub subpartition: Option<Box<(Self, Expr)>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum ShardHow {
+pub enum ShardMethod {
     Hash,
     /// `HASH … USING name`: the hash function of another database.
-    Product(Name),
+    VendorHash(Ident),
     /// Consistent hashing.
     Ring,
     /// Split points.
     Range(Vec<Vec<Expr>>),
     /// One value list per partition.
     List(Vec<Vec<Expr>>),
-    With(Name),
+    ColocateWith(Ident),
     /// Replicated to every shard.
     Reference,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateIndex {
-    pub name: Name,
-    pub unless_exists: bool,
+    pub name: Ident,
+    pub if_not_exists: bool,
     pub unique: bool,
     pub scope: IndexScope,
-    pub table: Name,
-    pub columns: Vec<Name>,
+    pub table: Ident,
+    pub columns: Vec<Ident>,
     /// INCLUDE columns.
-    pub included: Vec<Name>,
+    pub included: Vec<Ident>,
     /// WHERE.
     pub filter: Option<Expr>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct CreateView {
-    pub name: Name,
-    pub unless_exists: bool,
-    pub replace: bool,
+    pub name: Ident,
+    pub if_not_exists: bool,
+    pub or_replace: bool,
     /// Column aliases; may be empty.
-    pub columns: Vec<Name>,
+    pub columns: Vec<Ident>,
     pub query: Query,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Drop {
-    pub what: Dropped,
-    pub name: Name,
+pub struct DropStatement {
+    pub object_type: ObjectType,
+    pub name: Ident,
     pub if_exists: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Dropped {
+pub enum ObjectType {
     Table,
     View,
     Index,
@@ -231,25 +231,25 @@ pub enum Dropped {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Insert {
-    pub with: Vec<Named>,
-    pub table: Name,
-    pub alias: Option<Name>,
+    pub with: Vec<Cte>,
+    pub table: Ident,
+    pub alias: Option<Ident>,
     /// Target columns; empty means all.
-    pub columns: Vec<Name>,
+    pub columns: Vec<Ident>,
     /// `None` for DEFAULT VALUES and COPY.
     pub rows: Option<Query>,
     /// Set for COPY.
-    pub csv: Option<Csv>,
-    pub conflict: Conflict,
+    pub csv: Option<CopyData>,
+    pub conflict: ConflictResolution,
     /// ON CONFLICT with a target. Without one, `conflict` is `Ignore`.
-    pub merge: Option<Box<Merge>>,
-    pub returning: Vec<Item>,
+    pub on_conflict: Option<Box<OnConflictClause>>,
+    pub returning: Vec<SelectItem>,
 }
 
 impl Insert {
     /// Represents COPY as an INSERT. Empty `columns` means all.
     #[must_use]
-    pub fn copy(table: Name, columns: Vec<Name>, csv: Csv) -> Self {
+    pub fn copy(table: Ident, columns: Vec<Ident>, csv: CopyData) -> Self {
         Self {
             with: Vec::new(),
             table,
@@ -257,36 +257,36 @@ impl Insert {
             columns,
             rows: None,
             csv: Some(csv),
-            conflict: Conflict::Fail,
-            merge: None,
+            conflict: ConflictResolution::Fail,
+            on_conflict: None,
             returning: Vec::new(),
         }
     }
 }
 
-pub type Assignment = (Name, Expr);
+pub type Assignment = (Ident, Expr);
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Merge {
+pub struct OnConflictClause {
     pub span: Span,
-    pub target: Target,
+    pub target: ConflictTarget,
     /// The WHERE before DO, which selects a partial index.
-    pub among: Option<Expr>,
+    pub index_predicate: Option<Expr>,
     /// Assignments and WHERE clause; `None` for DO NOTHING.
-    pub change: Option<(Vec<Assignment>, Option<Expr>)>,
+    pub do_update: Option<(Vec<Assignment>, Option<Expr>)>,
 }
 
 /// Identifies the arbiter index of ON CONFLICT.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Target {
-    Columns(Vec<Name>),
+pub enum ConflictTarget {
+    Columns(Vec<Ident>),
     /// ON CONSTRAINT.
-    Constraint(Name),
+    Constraint(Ident),
 }
 
 /// Response to a unique violation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Conflict {
+pub enum ConflictResolution {
     #[default]
     Fail,
     /// Delete the existing row.
@@ -297,25 +297,25 @@ pub enum Conflict {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Update {
-    pub with: Vec<Named>,
-    pub table: Name,
-    pub alias: Option<Name>,
-    pub set: Vec<Assignment>,
-    pub from: Vec<From>,
+    pub with: Vec<Cte>,
+    pub table: Ident,
+    pub alias: Option<Ident>,
+    pub assignments: Vec<Assignment>,
+    pub from: Vec<TableWithJoins>,
     /// WHERE.
     pub filter: Option<Expr>,
-    pub conflict: Conflict,
-    pub returning: Vec<Item>,
+    pub conflict: ConflictResolution,
+    pub returning: Vec<SelectItem>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delete {
-    pub with: Vec<Named>,
-    pub table: Name,
-    pub alias: Option<Name>,
+    pub with: Vec<Cte>,
+    pub table: Ident,
+    pub alias: Option<Ident>,
     /// The USING clause.
-    pub from: Vec<From>,
+    pub from: Vec<TableWithJoins>,
     /// WHERE.
     pub filter: Option<Expr>,
-    pub returning: Vec<Item>,
+    pub returning: Vec<SelectItem>,
 }

@@ -1,130 +1,133 @@
 //! OVER and WINDOW clauses.
 
 use super::Parser;
-use super::ast::{Edge, Expr, Frame, FrameUnit, Name, Window, Without};
-use super::lexer::Kind;
-use crate::problem::Outcome;
+use super::ast::{Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Ident, WindowSpec};
+use super::lexer::TokenKind;
+use crate::error::SqlResult;
 use alloc::vec::Vec;
 
-impl Window {
+impl WindowSpec {
     pub(super) fn exprs(&self) -> impl Iterator<Item = &Expr> {
-        let edges = self.frame.iter().flat_map(|it| [&it.from, &it.to]);
-        let far = edges.filter_map(|edge| match edge {
-            Edge::Before(by) | Edge::After(by) => Some(by),
+        let bounds = self.frame.iter().flat_map(|it| [&it.start, &it.end]);
+        let offsets = bounds.filter_map(|bound| match bound {
+            FrameBound::Preceding(offset) | FrameBound::Following(offset) => Some(offset),
             _ => None,
         });
-        self.partition.iter().chain(self.order.iter().map(|it| &it.by)).chain(far)
+        self.partition_by.iter().chain(self.order_by.iter().map(|it| &it.expr)).chain(offsets)
     }
 }
 
 impl Parser<'_> {
     /// Parses an optional `OVER (…)` or `OVER name`.
-    pub(super) fn over(&mut self) -> Outcome<Option<Window>> {
-        if !self.is("over") {
+    pub(super) fn parse_over(&mut self) -> SqlResult<Option<WindowSpec>> {
+        if !self.at_keyword("over") {
             return Ok(None);
         }
-        if matches!(self.ahead(1).kind, Kind::Sign("(")) {
-            self.at += 1;
-            return self.window().map(Some);
+        if matches!(self.peek_nth(1).kind, TokenKind::Symbol("(")) {
+            self.pos += 1;
+            return self.parse_window_spec().map(Some);
         }
-        let is_name = match &self.ahead(1).kind {
-            Kind::Word => !Self::is_reserved(self.word_ahead(1)),
-            Kind::Quoted(_) => true,
+        let is_name = match &self.peek_nth(1).kind {
+            TokenKind::Word => !Self::is_reserved(self.nth_word(1)),
+            TokenKind::QuotedIdent(_) => true,
             _ => false,
         };
         if !is_name {
             return Ok(None);
         }
-        self.at += 1;
-        let base = Some((self.name("a window")?, true));
-        Ok(Some(Window { base, ..Window::default() }))
+        self.pos += 1;
+        let base = Some((self.parse_ident("a window")?, true));
+        Ok(Some(WindowSpec { base, ..WindowSpec::default() }))
     }
 
     /// WINDOW is not reserved, so this looks ahead for `name AS (`.
-    pub(super) fn begins_windows(&self) -> bool {
-        self.is("window") && self.is_ahead(2, "as") && matches!(self.ahead(3).kind, Kind::Sign("("))
+    pub(super) fn at_window_clause(&self) -> bool {
+        self.at_keyword("window")
+            && self.nth_at_keyword(2, "as")
+            && matches!(self.peek_nth(3).kind, TokenKind::Symbol("("))
     }
 
-    pub(super) fn windows(&mut self) -> Outcome<Vec<(Name, Window)>> {
-        if !self.begins_windows() {
+    pub(super) fn parse_window_clause(&mut self) -> SqlResult<Vec<(Ident, WindowSpec)>> {
+        if !self.at_window_clause() {
             return Ok(Vec::new());
         }
-        self.at += 1;
-        self.listed(|parser| {
-            let name = parser.name("a window")?;
-            parser.needs("as")?;
-            Ok((name, parser.window()?))
+        self.pos += 1;
+        self.parse_comma_separated(|parser| {
+            let name = parser.parse_ident("a window")?;
+            parser.expect_keyword("as")?;
+            Ok((name, parser.parse_window_spec()?))
         })
     }
 
-    fn window(&mut self) -> Outcome<Window> {
-        self.needs_sign("(")?;
-        let mut window = Window::default();
-        let begins = ["partition", "order", "rows", "range", "groups"];
-        if !begins.iter().any(|it| self.is(it)) {
-            window.base = self.takes_name().map(|name| (name, false));
+    fn parse_window_spec(&mut self) -> SqlResult<WindowSpec> {
+        self.expect_symbol("(")?;
+        let mut window = WindowSpec::default();
+        let keywords = ["partition", "order", "rows", "range", "groups"];
+        if !keywords.iter().any(|it| self.at_keyword(it)) {
+            window.base = self.eat_ident().map(|name| (name, false));
         }
-        if self.takes_all(&["partition", "by"]) {
-            window.partition = self.listed(Self::expression)?;
+        if self.eat_keywords(&["partition", "by"]) {
+            window.partition_by = self.parse_comma_separated(Self::parse_expr)?;
         }
-        if self.takes_all(&["order", "by"]) {
-            window.order = self.listed(Self::order_key)?;
+        if self.eat_keywords(&["order", "by"]) {
+            window.order_by = self.parse_comma_separated(Self::parse_order_by_expr)?;
         }
-        window.frame = self.frame()?;
-        self.needs_sign(")")?;
+        window.frame = self.parse_frame()?;
+        self.expect_symbol(")")?;
         Ok(window)
     }
 
-    fn frame(&mut self) -> Outcome<Option<Frame>> {
+    fn parse_frame(&mut self) -> SqlResult<Option<Frame>> {
         let from = self.peek().span;
-        let unit = if self.takes("rows") {
+        let unit = if self.eat_keyword("rows") {
             FrameUnit::Rows
-        } else if self.takes("range") {
+        } else if self.eat_keyword("range") {
             FrameUnit::Range
-        } else if self.takes("groups") {
+        } else if self.eat_keyword("groups") {
             FrameUnit::Groups
         } else {
             return Ok(None);
         };
-        let (first, last) = if self.takes("between") {
-            let first = self.edge()?;
-            self.needs("and")?;
-            (first, self.edge()?)
+        let (first, last) = if self.eat_keyword("between") {
+            let first = self.parse_frame_bound()?;
+            self.expect_keyword("and")?;
+            (first, self.parse_frame_bound()?)
         } else {
-            (self.edge()?, Edge::Here)
+            (self.parse_frame_bound()?, FrameBound::CurrentRow)
         };
-        let mut without = Without::Nothing;
-        if self.takes("exclude") {
-            without = if self.takes_all(&["current", "row"]) {
-                Without::Row
-            } else if self.takes("group") {
-                Without::Group
-            } else if self.takes("ties") {
-                Without::Ties
-            } else if self.takes_all(&["no", "others"]) {
-                Without::Nothing
+        let mut exclusion = FrameExclusion::NoOthers;
+        if self.eat_keyword("exclude") {
+            exclusion = if self.eat_keywords(&["current", "row"]) {
+                FrameExclusion::CurrentRow
+            } else if self.eat_keyword("group") {
+                FrameExclusion::Group
+            } else if self.eat_keyword("ties") {
+                FrameExclusion::Ties
+            } else if self.eat_keywords(&["no", "others"]) {
+                FrameExclusion::NoOthers
             } else {
                 return Err(self.unexpected("CURRENT ROW, GROUP, TIES or NO OTHERS"));
             };
         }
-        let span = from.upto(self.last());
-        Ok(Some(Frame { span, unit, from: first, to: last, without }))
+        let span = from.through(self.prev_span());
+        Ok(Some(Frame { span, unit, start: first, end: last, exclusion }))
     }
 
-    fn edge(&mut self) -> Outcome<Edge<Expr>> {
-        if self.takes_all(&["current", "row"]) {
-            return Ok(Edge::Here);
+    fn parse_frame_bound(&mut self) -> SqlResult<FrameBound<Expr>> {
+        if self.eat_keywords(&["current", "row"]) {
+            return Ok(FrameBound::CurrentRow);
         }
-        let by = if self.takes("unbounded") { None } else { Some(self.operand()?) };
-        let is_before = self.takes("preceding");
-        if !is_before && !self.takes("following") {
+        let offset =
+            if self.eat_keyword("unbounded") { None } else { Some(self.parse_and_operand()?) };
+        let is_preceding = self.eat_keyword("preceding");
+        if !is_preceding && !self.eat_keyword("following") {
             return Err(self.unexpected("PRECEDING or FOLLOWING"));
         }
-        Ok(match (by, is_before) {
-            (None, true) => Edge::First,
-            (None, false) => Edge::Last,
-            (Some(by), true) => Edge::Before(by),
-            (Some(by), false) => Edge::After(by),
+        Ok(match (offset, is_preceding) {
+            (None, true) => FrameBound::UnboundedPreceding,
+            (None, false) => FrameBound::UnboundedFollowing,
+            (Some(offset), true) => FrameBound::Preceding(offset),
+            (Some(offset), false) => FrameBound::Following(offset),
         })
     }
 }

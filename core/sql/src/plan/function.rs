@@ -83,12 +83,16 @@ const FUNCTIONS: [(&str, Function, bool, bool, usize, usize); 36] = [
 impl Function {
     /// Returns the function with its minimum and maximum arity.
     #[must_use]
-    pub fn named(name: &str, given: usize, dialect: Dialect) -> Option<(Self, usize, usize)> {
-        let known = FUNCTIONS.iter().filter(|it| it.0 == name);
-        let mut known = known.filter(|it| if dialect.is_sqlite() { it.2 } else { it.3 });
-        let first = known.next()?;
+    pub fn from_name(
+        name: &str,
+        arg_count: usize,
+        dialect: Dialect,
+    ) -> Option<(Self, usize, usize)> {
+        let candidates = FUNCTIONS.iter().filter(|it| it.0 == name);
+        let mut candidates = candidates.filter(|it| if dialect.is_sqlite() { it.2 } else { it.3 });
+        let first = candidates.next()?;
         // min and max with one value are aggregates.
-        let is_aggregate = matches!(name, "min" | "max") && given < 2;
+        let is_aggregate = matches!(name, "min" | "max") && arg_count < 2;
         (!is_aggregate).then_some((first.1, first.4, first.5))
     }
 
@@ -99,7 +103,7 @@ impl Function {
     }
 
     #[must_use]
-    pub fn word(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         FUNCTIONS.iter().find(|it| it.1 == self).map_or("", |it| it.0)
     }
 }
@@ -109,15 +113,15 @@ pub enum Aggregate {
     Count,
     Sum,
     /// Sum of BIGINT values, returned as NUMERIC.
-    LongSum,
+    BigIntSum,
     /// SQLite's `total`: 0 for empty input.
     Total,
     Avg,
     Min,
     Max,
-    Join,
-    Every,
-    Some,
+    StringAgg,
+    BoolAnd,
+    BoolOr,
     /// The first value seen; used for ungrouped columns.
     First,
     /// HyperLogLog estimate.
@@ -125,7 +129,7 @@ pub enum Aggregate {
     Variance {
         /// Sample rather than population variance.
         sample: bool,
-        root: bool,
+        stddev: bool,
     },
 }
 
@@ -164,7 +168,7 @@ const WINDOWS: [(&str, WindowFunction, usize, usize); 11] = [
 impl WindowFunction {
     /// Returns the function with its minimum and maximum arity.
     #[must_use]
-    pub fn named(name: &str) -> Option<(Self, usize, usize)> {
+    pub fn from_name(name: &str) -> Option<(Self, usize, usize)> {
         WINDOWS.iter().find(|it| it.0 == name).map(|it| (it.1, it.2, it.3))
     }
 }
@@ -177,42 +181,43 @@ const AGGREGATES: [(&str, Aggregate, bool, bool); 18] = [
     ("avg", Aggregate::Avg, true, true),
     ("min", Aggregate::Min, true, true),
     ("max", Aggregate::Max, true, true),
-    ("group_concat", Aggregate::Join, true, false),
-    ("string_agg", Aggregate::Join, true, true),
-    ("bool_and", Aggregate::Every, false, true),
-    ("every", Aggregate::Every, false, true),
-    ("bool_or", Aggregate::Some, false, true),
+    ("group_concat", Aggregate::StringAgg, true, false),
+    ("string_agg", Aggregate::StringAgg, true, true),
+    ("bool_and", Aggregate::BoolAnd, false, true),
+    ("every", Aggregate::BoolAnd, false, true),
+    ("bool_or", Aggregate::BoolOr, false, true),
     ("approx_count_distinct", Aggregate::ApproxDistinct, true, true),
-    ("stddev", Aggregate::Variance { sample: true, root: true }, false, true),
-    ("stddev_samp", Aggregate::Variance { sample: true, root: true }, false, true),
-    ("stddev_pop", Aggregate::Variance { sample: false, root: true }, false, true),
-    ("variance", Aggregate::Variance { sample: true, root: false }, false, true),
-    ("var_samp", Aggregate::Variance { sample: true, root: false }, false, true),
-    ("var_pop", Aggregate::Variance { sample: false, root: false }, false, true),
+    ("stddev", Aggregate::Variance { sample: true, stddev: true }, false, true),
+    ("stddev_samp", Aggregate::Variance { sample: true, stddev: true }, false, true),
+    ("stddev_pop", Aggregate::Variance { sample: false, stddev: true }, false, true),
+    ("variance", Aggregate::Variance { sample: true, stddev: false }, false, true),
+    ("var_samp", Aggregate::Variance { sample: true, stddev: false }, false, true),
+    ("var_pop", Aggregate::Variance { sample: false, stddev: false }, false, true),
 ];
 
 impl Aggregate {
     #[must_use]
-    pub fn named(name: &str, dialect: Dialect) -> Option<Self> {
-        let has = |it: &&(&str, Self, bool, bool)| if dialect.is_sqlite() { it.2 } else { it.3 };
-        AGGREGATES.iter().filter(|it| it.0 == name).find(has).map(|it| it.1)
+    pub fn from_name(name: &str, dialect: Dialect) -> Option<Self> {
+        let in_dialect =
+            |it: &&(&str, Self, bool, bool)| if dialect.is_sqlite() { it.2 } else { it.3 };
+        AGGREGATES.iter().filter(|it| it.0 == name).find(in_dialect).map(|it| it.1)
     }
 
     #[must_use]
-    pub fn word(self) -> &'static str {
-        let known = if self == Self::LongSum { Self::Sum } else { self };
-        AGGREGATES.iter().find(|it| it.1 == known).map_or("first", |it| it.0)
+    pub fn name(self) -> &'static str {
+        let canonical = if self == Self::BigIntSum { Self::Sum } else { self };
+        AGGREGATES.iter().find(|it| it.1 == canonical).map_or("first", |it| it.0)
     }
 
     /// Whether partial states computed on shards can be merged.
     #[must_use]
-    pub fn is_split(self) -> bool {
-        self != Self::Join
+    pub fn is_decomposable(self) -> bool {
+        self != Self::StringAgg
     }
 
     /// Number of columns in the partial state.
     #[must_use]
-    pub fn width(self) -> usize {
+    pub fn state_width(self) -> usize {
         match self {
             Self::Variance { .. } => 3,
             Self::Avg | Self::First | Self::Total => 2,

@@ -3,18 +3,18 @@
 //! Column IDs are unique within a statement. Operators can therefore move without rewriting their
 //! expressions, and correlated subqueries reference outer columns directly.
 
+mod column_set;
+mod display;
 mod expr;
 mod function;
-mod ids;
-mod show;
 
-pub use expr::{Expr, Turn};
+pub use column_set::ColumnSet;
+pub use display::format_expr;
+pub use expr::{Expr, ExprRewriter};
 pub use function::{Aggregate, Function, WindowFunction};
-pub use ids::Ids;
-pub use show::shown;
 
 use super::catalog::Table;
-use super::parse::ast::{Edge, FrameUnit, SetOperator, Without};
+use super::parse::ast::{FrameBound, FrameExclusion, FrameUnit, SetOperator};
 use super::value::{Type, Value};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -23,76 +23,76 @@ use alloc::vec::Vec;
 
 pub type ColumnId = u32;
 
-pub type PlanExpr = Expr<ColumnId, Box<Plan>>;
+pub type PlanExpr = Expr<ColumnId, Box<LogicalPlan>>;
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Plan {
-    pub operation: Operation,
+pub struct LogicalPlan {
+    pub operation: LogicalOp,
     /// Output columns, in order.
     pub columns: Vec<ColumnId>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Operation {
+pub enum LogicalOp {
     Values(Vec<Vec<PlanExpr>>),
     /// The last output column is the row ID.
     Scan(Rc<Table>),
     /// Input and conjuncts.
-    Filter(Box<Plan>, Vec<PlanExpr>),
-    Project(Box<Plan>, Vec<PlanExpr>),
+    Filter(Box<LogicalPlan>, Vec<PlanExpr>),
+    Project(Box<LogicalPlan>, Vec<PlanExpr>),
     /// N-ary join; the distributed planner chooses the order.
-    Inner(Vec<Plan>, Vec<PlanExpr>),
-    Outer(Box<Outer>),
-    Group(Box<Group>),
+    InnerJoin(Vec<LogicalPlan>, Vec<PlanExpr>),
+    OuterJoin(Box<OuterJoin>),
+    Aggregate(Box<Aggregation>),
     /// Appends one column per call.
-    Window(Box<Plan>, Vec<WindowCall>),
+    Window(Box<LogicalPlan>, Vec<WindowCall>),
     /// `generate_series`: start, stop, step.
     Series(Box<[PlanExpr; 3]>),
-    Sort(Box<Plan>, Vec<SortKey>),
+    Sort(Box<LogicalPlan>, Vec<SortKey>),
     /// Input, offset, count.
-    Limit(Box<Plan>, u64, Option<u64>),
-    Distinct(Box<Plan>),
-    First(Box<Plan>, Vec<ColumnId>),
-    Lateral(Box<Lateral>),
-    Set(SetOperator, Vec<Plan>),
-    Recursive(Box<Recursive>),
+    Limit(Box<LogicalPlan>, u64, Option<u64>),
+    Distinct(Box<LogicalPlan>),
+    DistinctOn(Box<LogicalPlan>, Vec<ColumnId>),
+    Lateral(Box<LateralJoin>),
+    Set(SetOperator, Vec<LogicalPlan>),
+    Recursive(Box<RecursiveCte>),
     /// Rows of the previous iteration of the recursive CTE with this ID.
-    Round(u32),
+    WorkTable(u32),
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Lateral {
-    pub left: Plan,
+pub struct LateralJoin {
+    pub left: LogicalPlan,
     /// May reference columns of `left`.
-    pub right: Plan,
+    pub right: LogicalPlan,
     /// Preserves left rows without a match.
     pub outer: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Recursive {
-    pub number: u32,
+pub struct RecursiveCte {
+    pub id: u32,
     /// The non-recursive term.
-    pub base: Plan,
+    pub base: LogicalPlan,
     /// The recursive term.
-    pub next: Plan,
-    pub all: bool,
+    pub next: LogicalPlan,
+    pub union_all: bool,
     /// Pushed-down limit that ends iteration early.
-    pub most: Option<u64>,
+    pub limit: Option<u64>,
 }
 
 /// A left or full outer join.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Outer {
-    pub left: Plan,
-    pub right: Plan,
+pub struct OuterJoin {
+    pub left: LogicalPlan,
+    pub right: LogicalPlan,
     pub full: bool,
     pub on: Vec<PlanExpr>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Group {
-    pub input: Plan,
+pub struct Aggregation {
+    pub input: LogicalPlan,
     /// Grouping keys, which precede the aggregates in the output.
     pub keys: Vec<PlanExpr>,
     pub calls: Vec<AggregateCall>,
@@ -114,47 +114,52 @@ pub struct WindowCall {
     pub function: WindowFunction,
     /// The aggregate and its DISTINCT flag; its arguments are in `args`.
     pub aggregate: Option<(Aggregate, bool)>,
-    pub given: Vec<PlanExpr>,
+    pub args: Vec<PlanExpr>,
     pub filter: Option<PlanExpr>,
     pub partition: Vec<PlanExpr>,
     /// ORDER BY: expression, descending, nulls first.
     pub order: Vec<(PlanExpr, bool, bool)>,
-    pub frame: Frame,
+    pub frame: WindowFrame,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Frame {
+pub struct WindowFrame {
     pub unit: FrameUnit,
-    pub from: Edge<Value>,
-    pub to: Edge<Value>,
-    pub without: Without,
+    pub from: FrameBound<Value>,
+    pub to: FrameBound<Value>,
+    pub exclusion: FrameExclusion,
 }
 
-impl Default for Frame {
+impl Default for WindowFrame {
     /// `RANGE BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW`.
     fn default() -> Self {
         let unit = FrameUnit::Range;
-        Self { unit, from: Edge::First, to: Edge::Here, without: Without::Nothing }
+        Self {
+            unit,
+            from: FrameBound::UnboundedPreceding,
+            to: FrameBound::CurrentRow,
+            exclusion: FrameExclusion::NoOthers,
+        }
     }
 }
 
-impl Group {
+impl Aggregation {
     /// Total number of partial-state columns.
     #[must_use]
-    pub fn width(&self) -> usize {
-        self.calls.iter().map(|it| it.function.width()).sum()
+    pub fn state_width(&self) -> usize {
+        self.calls.iter().map(|it| it.function.state_width()).sum()
     }
 }
 
 impl WindowCall {
     pub fn exprs(&self) -> impl Iterator<Item = &PlanExpr> {
         let order = self.order.iter().map(|it| &it.0);
-        self.given.iter().chain(&self.filter).chain(&self.partition).chain(order)
+        self.args.iter().chain(&self.filter).chain(&self.partition).chain(order)
     }
 
     pub fn exprs_mut(&mut self) -> impl Iterator<Item = &mut PlanExpr> {
         let order = self.order.iter_mut().map(|it| &mut it.0);
-        self.given.iter_mut().chain(&mut self.filter).chain(&mut self.partition).chain(order)
+        self.args.iter_mut().chain(&mut self.filter).chain(&mut self.partition).chain(order)
     }
 }
 
@@ -166,82 +171,84 @@ pub struct SortKey {
 }
 
 #[derive(Clone, Debug)]
-pub struct Known {
+pub struct ColumnInfo {
     pub name: String,
     /// `None` if not statically known.
-    pub kind: Option<Type>,
+    pub data_type: Option<Type>,
     /// For a base column: its table, its position there, and the ID of the scan's first column.
     pub source: Option<(Rc<Table>, usize, ColumnId)>,
 }
 
-impl Plan {
+impl LogicalPlan {
     /// Visits the expressions of this operator, not of its inputs.
-    pub fn expressions<'p>(&'p self, see: &mut dyn FnMut(&'p PlanExpr)) {
+    pub fn for_each_expr<'p>(&'p self, visit: &mut dyn FnMut(&'p PlanExpr)) {
         match &self.operation {
-            Operation::Values(rows) => rows.iter().flatten().for_each(see),
-            Operation::Filter(_, parts)
-            | Operation::Project(_, parts)
-            | Operation::Inner(_, parts) => {
-                parts.iter().for_each(see);
+            LogicalOp::Values(rows) => rows.iter().flatten().for_each(visit),
+            LogicalOp::Filter(_, exprs)
+            | LogicalOp::Project(_, exprs)
+            | LogicalOp::InnerJoin(_, exprs) => {
+                exprs.iter().for_each(visit);
             }
-            Operation::Outer(outer) => outer.on.iter().for_each(see),
-            Operation::Series(parts) => parts.iter().for_each(see),
-            Operation::Window(_, calls) => calls.iter().flat_map(WindowCall::exprs).for_each(see),
-            Operation::Group(group) => {
-                group.keys.iter().for_each(&mut *see);
+            LogicalOp::OuterJoin(outer) => outer.on.iter().for_each(visit),
+            LogicalOp::Series(exprs) => exprs.iter().for_each(visit),
+            LogicalOp::Window(_, calls) => calls.iter().flat_map(WindowCall::exprs).for_each(visit),
+            LogicalOp::Aggregate(group) => {
+                group.keys.iter().for_each(&mut *visit);
                 for call in &group.calls {
-                    call.argument.iter().for_each(&mut *see);
-                    call.separator.iter().for_each(&mut *see);
-                    call.filter.iter().for_each(&mut *see);
+                    call.argument.iter().for_each(&mut *visit);
+                    call.separator.iter().for_each(&mut *visit);
+                    call.filter.iter().for_each(&mut *visit);
                 }
             }
             _ => {}
         }
     }
 
-    pub fn inputs<'p>(&'p self, see: &mut dyn FnMut(&'p Self)) {
+    pub fn for_each_input<'p>(&'p self, visit: &mut dyn FnMut(&'p Self)) {
         match &self.operation {
-            Operation::Values(_)
-            | Operation::Scan(_)
-            | Operation::Series(..)
-            | Operation::Round(_) => {}
-            Operation::Filter(input, _)
-            | Operation::Project(input, _)
-            | Operation::Sort(input, _)
-            | Operation::Window(input, _)
-            | Operation::Limit(input, ..)
-            | Operation::First(input, _)
-            | Operation::Distinct(input) => see(input),
-            Operation::Lateral(lateral) => {
-                see(&lateral.left);
-                see(&lateral.right);
+            LogicalOp::Values(_)
+            | LogicalOp::Scan(_)
+            | LogicalOp::Series(..)
+            | LogicalOp::WorkTable(_) => {}
+            LogicalOp::Filter(input, _)
+            | LogicalOp::Project(input, _)
+            | LogicalOp::Sort(input, _)
+            | LogicalOp::Window(input, _)
+            | LogicalOp::Limit(input, ..)
+            | LogicalOp::DistinctOn(input, _)
+            | LogicalOp::Distinct(input) => visit(input),
+            LogicalOp::Lateral(lateral) => {
+                visit(&lateral.left);
+                visit(&lateral.right);
             }
-            Operation::Inner(inputs, _) | Operation::Set(_, inputs) => inputs.iter().for_each(see),
-            Operation::Outer(outer) => {
-                see(&outer.left);
-                see(&outer.right);
+            LogicalOp::InnerJoin(inputs, _) | LogicalOp::Set(_, inputs) => {
+                inputs.iter().for_each(visit)
             }
-            Operation::Group(group) => see(&group.input),
-            Operation::Recursive(recursive) => {
-                see(&recursive.base);
-                see(&recursive.next);
+            LogicalOp::OuterJoin(outer) => {
+                visit(&outer.left);
+                visit(&outer.right);
+            }
+            LogicalOp::Aggregate(group) => visit(&group.input),
+            LogicalOp::Recursive(recursive) => {
+                visit(&recursive.base);
+                visit(&recursive.next);
             }
         }
     }
 
     /// Visits all scans, including those in subqueries.
-    pub fn scans<'p>(&'p self, see: &mut dyn FnMut(&'p Self)) {
-        if let Operation::Scan(_) = self.operation {
-            see(self);
+    pub fn for_each_scan<'p>(&'p self, visit: &mut dyn FnMut(&'p Self)) {
+        if let LogicalOp::Scan(_) = self.operation {
+            visit(self);
         }
-        self.expressions(&mut |it| scans_of(it, see));
-        self.inputs(&mut |input| input.scans(see));
+        self.for_each_expr(&mut |it| visit_subquery_scans(it, visit));
+        self.for_each_input(&mut |input| input.for_each_scan(visit));
     }
 }
 
-fn scans_of<'p>(expr: &'p PlanExpr, see: &mut dyn FnMut(&'p Plan)) {
-    if let Some(query) = expr.own_query() {
-        query.scans(see);
+fn visit_subquery_scans<'p>(expr: &'p PlanExpr, visit: &mut dyn FnMut(&'p LogicalPlan)) {
+    if let Some(query) = expr.subquery() {
+        query.for_each_scan(visit);
     }
-    expr.parts(&mut |part| scans_of(part, see));
+    expr.for_each_child(&mut |part| visit_subquery_scans(part, visit));
 }

@@ -4,16 +4,16 @@
 //! Clones of a shard share chunks. Rows are authoritative: a column that is not materialized is
 //! read from them.
 
-use crate::step::Lane;
+use crate::executor::ColumnVector;
 use crate::value::{Row, Value};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-const SIZE: usize = 4096;
+const MAX_CHUNK_ROWS: usize = 4096;
 
 /// Smaller tables are scanned row by row, which is faster than building a chunk.
-const FROM: usize = 512;
+const MIN_TABLE_ROWS: usize = 512;
 
 /// A batch of consecutive rows with their column vectors.
 #[derive(Clone, Debug)]
@@ -21,105 +21,105 @@ pub struct Chunk {
     /// Empty in an intermediate chunk that has only columns.
     pub rows: Rc<[Row]>,
     /// `None` for columns that are not materialized.
-    columns: Vec<Option<Rc<Lane<'static>>>>,
+    columns: Vec<Option<Rc<ColumnVector<'static>>>>,
 }
 
 /// A table's chunks in row ID order.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Chunks {
+pub(super) struct ChunkCache {
     chunks: Vec<Rc<Chunk>>,
     /// Whether the chunks cover every row.
-    whole: bool,
+    is_complete: bool,
 }
 
 impl Chunk {
     #[must_use]
-    pub fn of(rows: Vec<Row>) -> Self {
+    pub fn from_rows(rows: Vec<Row>) -> Self {
         Self { rows: rows.into(), columns: Vec::new() }
     }
 
     #[must_use]
-    pub fn column(&self, at: usize) -> Option<&Lane<'static>> {
+    pub fn column(&self, at: usize) -> Option<&ColumnVector<'static>> {
         self.columns.get(at)?.as_deref()
     }
 
-    pub fn put(&mut self, at: usize, lane: Lane<'static>) {
+    pub fn set_column(&mut self, at: usize, vector: ColumnVector<'static>) {
         self.columns.resize(self.columns.len().max(at + 1), None);
-        self.columns[at] = Some(Rc::new(lane));
+        self.columns[at] = Some(Rc::new(vector));
     }
 
-    fn has(&self, wanted: &[usize]) -> bool {
-        wanted.iter().all(|at| matches!(self.columns.get(*at), Some(Some(_))))
+    fn has_columns(&self, columns: &[usize]) -> bool {
+        columns.iter().all(|at| matches!(self.columns.get(*at), Some(Some(_))))
     }
 
-    fn want(&mut self, wanted: &[usize]) {
-        for at in wanted {
+    fn materialize(&mut self, columns: &[usize]) {
+        for at in columns {
             if self.column(*at).is_none() {
                 let values =
                     self.rows.iter().map(|row| row.get(*at).cloned().unwrap_or(Value::Null));
-                self.put(*at, Lane::packed(values.collect()));
+                self.set_column(*at, ColumnVector::dictionary_encode(values.collect()));
             }
         }
     }
 
-    fn numbers(&self) -> (i64, i64) {
-        let number = |row: Option<&Row>| row.map_or(0, super::store::number);
-        (number(self.rows.first()), number(self.rows.last()))
+    fn row_id_range(&self) -> (i64, i64) {
+        let row_id = |row: Option<&Row>| row.map_or(0, super::store::row_id);
+        (row_id(self.rows.first()), row_id(self.rows.last()))
     }
 }
 
-impl Chunks {
+impl ChunkCache {
     /// Returns the chunks if they cover every row.
     pub(super) fn all(&self) -> Option<&[Rc<Chunk>]> {
-        self.whole.then_some(&self.chunks)
+        self.is_complete.then_some(&self.chunks)
     }
 
     /// Drops the chunk affected by a write to this row.
-    pub(super) fn touch(&mut self, number: i64) {
-        self.whole = false;
-        let behind = self.chunks.partition_point(|chunk| chunk.numbers().0 <= number);
-        let Some(at) = behind.checked_sub(1) else { return };
+    pub(super) fn invalidate(&mut self, row_id: i64) {
+        self.is_complete = false;
+        let after = self.chunks.partition_point(|chunk| chunk.row_id_range().0 <= row_id);
+        let Some(at) = after.checked_sub(1) else { return };
         let chunk = &self.chunks[at];
         // Rebuild a partly filled chunk so that it absorbs appended rows.
-        if number <= chunk.numbers().1 || chunk.rows.len() < SIZE {
+        if row_id <= chunk.row_id_range().1 || chunk.rows.len() < MAX_CHUNK_ROWS {
             self.chunks.remove(at);
         }
     }
 
     /// Builds the missing chunks and column vectors for a scan of `columns`.
-    pub(super) fn want(&mut self, rows: &BTreeMap<i64, Row>, wanted: &[usize]) {
-        if !self.whole {
-            self.fill(rows);
+    pub(super) fn materialize(&mut self, rows: &BTreeMap<i64, Row>, columns: &[usize]) {
+        if !self.is_complete {
+            self.fill_gaps(rows);
         }
-        for chunk in self.chunks.iter_mut().filter(|chunk| !chunk.has(wanted)) {
-            Rc::make_mut(chunk).want(wanted);
+        for chunk in self.chunks.iter_mut().filter(|chunk| !chunk.has_columns(columns)) {
+            Rc::make_mut(chunk).materialize(columns);
         }
     }
 
-    fn fill(&mut self, rows: &BTreeMap<i64, Row>) {
-        if rows.len() < FROM {
+    fn fill_gaps(&mut self, rows: &BTreeMap<i64, Row>) {
+        if rows.len() < MIN_TABLE_ROWS {
             return;
         }
         let old = core::mem::take(&mut self.chunks);
         let mut next = Some(i64::MIN);
         let mut new = Vec::new();
         for chunk in old.into_iter().map(Some).chain([None]) {
-            let numbers = chunk.as_ref().map(|chunk| chunk.numbers());
-            let between = next.into_iter().flat_map(|next| rows.range(next..)).map(|(_, row)| row);
-            let mut between = between.take_while(|row| {
-                numbers.is_none_or(|(first, _)| super::store::number(row) < first)
+            let row_id_range = chunk.as_ref().map(|chunk| chunk.row_id_range());
+            let gap = next.into_iter().flat_map(|next| rows.range(next..)).map(|(_, row)| row);
+            let mut gap = gap.take_while(|row| {
+                row_id_range.is_none_or(|(first, _)| super::store::row_id(row) < first)
             });
             loop {
-                let rows: Rc<[Row]> = between.by_ref().take(SIZE).cloned().collect();
+                let rows: Rc<[Row]> = gap.by_ref().take(MAX_CHUNK_ROWS).cloned().collect();
                 if rows.is_empty() {
                     break;
                 }
                 new.push(Rc::new(Chunk { rows, columns: Vec::new() }));
             }
-            next = numbers.and_then(|(_, last)| last.checked_add(1));
+            next = row_id_range.and_then(|(_, last)| last.checked_add(1));
             new.extend(chunk);
         }
         self.chunks = new;
-        self.whole = true;
+        self.is_complete = true;
     }
 }

@@ -4,45 +4,45 @@
 //! independent of any transport.
 
 mod chunk;
-mod open;
-mod product;
+mod mvcc;
+mod read_view;
 mod sharding;
-mod sight;
 mod store;
+mod vendor_hash;
 mod wire;
 
 pub use chunk::Chunk;
-pub use open::{LOST, Open};
-pub use product::Product;
-pub use sharding::{Rule, Sharding, Sub};
-pub use sight::{Rows, Sight};
-pub use store::{Part, Store};
-pub use wire::{Answer, Newest, Request, Scene, Snapshot, Tide};
+pub use mvcc::{INTENTS_LOST_MESSAGE, ShardTxn};
+pub use read_view::{ReadView, TableReadView};
+pub use sharding::{Sharding, ShardingRule, Subpartitioning};
+pub use store::{ShardStore, TablePartition};
+pub use vendor_hash::VendorHash;
+pub use wire::{GcWatermark, RecheckRows, ShardRequest, ShardResponse, Snapshot, TxnContext};
 
-use super::step::Code;
+use super::executor::PhysicalExpr;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Access {
-    All,
+pub enum AccessPath {
+    FullScan,
     /// Scans ranges of the index at this position.
-    Index(usize, Vec<Reach>),
+    Index(usize, Vec<IndexRange>),
     /// Probes an index with the keys produced by an earlier stage.
     Batch {
         index: usize,
         stage: usize,
         /// Positions of the leading index columns in the stage's rows.
-        places: Vec<usize>,
+        key_positions: Vec<usize>,
     },
 }
 
 /// An equality prefix of an index, with optional bounds on the next column.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Reach {
+pub struct IndexRange {
     /// Values of the leading columns.
-    pub equal: Vec<Code>,
+    pub equal: Vec<PhysicalExpr>,
     /// Inclusive lower bound; empty if unbounded.
-    pub low: Vec<Code>,
+    pub low: Vec<PhysicalExpr>,
     /// Inclusive upper bound; empty if unbounded.
-    pub high: Vec<Code>,
+    pub high: Vec<PhysicalExpr>,
 }

@@ -1,27 +1,27 @@
 //! Row placement by hash, consistent hashing (Karger et al., 1997), range or list.
 
-use super::Product;
+use super::VendorHash;
 use crate::value::{Type, Value};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use core::ops::Range;
-use shardlab_base::hash::{Fold, mix};
+use shardlab_base::hash::{StableHasher, mix};
 
 /// A table's shard key and placement rule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sharding {
     /// The columns of the shard key; of no meaning for a reference table.
     pub columns: Vec<usize>,
-    pub rule: Rule,
+    pub rule: ShardingRule,
 }
 
 /// Maps a key to a shard. Tables with equal rules are co-located.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Rule {
+pub enum ShardingRule {
     Hash,
     /// A database product's hash function for keys of this type.
-    Product(Product, Type),
+    Vendor(VendorHash, Type),
     /// Consistent hashing: sorted tokens, each with its shard.
     Ring(Rc<[(u64, u64)]>),
     /// Sorted split points, each the inclusive start of a range. NULL sorts first. A split point
@@ -30,7 +30,7 @@ pub enum Rule {
     /// One value list per shard; unlisted values go to the next shard after those.
     List(Vec<Vec<Value>>),
     /// In two steps: a partition, then a shard of that partition.
-    Sub(Rc<Sub>),
+    Subpartitioned(Rc<Subpartitioning>),
     /// Every shard has all rows.
     Reference,
 }
@@ -38,33 +38,33 @@ pub enum Rule {
 /// Two-level placement: the leading key columns select a contiguous group of shards, and the rest
 /// select one within it.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Sub {
+pub struct Subpartitioning {
     /// Chooses the partition.
-    pub outer: Rule,
+    pub outer: ShardingRule,
     /// Number of key columns used by `outer`.
     pub width: usize,
     /// Chooses the shard within the partition.
-    pub inner: Rule,
+    pub inner: ShardingRule,
     /// Target number of shards per partition.
     pub count: usize,
 }
 
-impl Sub {
+impl Subpartitioning {
     #[must_use]
-    pub fn runs(&self, shards: usize) -> usize {
+    pub fn partition_count(&self, shards: usize) -> usize {
         (shards / self.count.max(1)).max(1)
     }
 
     /// The shards of a partition. Leftover shards make some partitions larger.
     #[must_use]
-    pub fn run(&self, at: usize, shards: usize) -> Range<usize> {
-        at * shards / self.runs(shards)..(at + 1) * shards / self.runs(shards)
+    pub fn partition_shards(&self, at: usize, shards: usize) -> Range<usize> {
+        at * shards / self.partition_count(shards)..(at + 1) * shards / self.partition_count(shards)
     }
 }
 
 impl Sharding {
     #[must_use]
-    pub fn by(column: usize, rule: Rule) -> Self {
+    pub fn by_column(column: usize, rule: ShardingRule) -> Self {
         Self { columns: alloc::vec![column], rule }
     }
 
@@ -85,19 +85,20 @@ impl Sharding {
     }
 }
 
-fn digest(key: &[Value]) -> u64 {
-    let mut fold = Fold::default();
-    key.iter().for_each(|value| value.hash(&mut fold));
-    fold.finish()
+fn hash_key(key: &[Value]) -> u64 {
+    let mut hasher = StableHasher::default();
+    key.iter().for_each(|value| value.hash(&mut hasher));
+    hasher.finish()
 }
 
-const POINTS: u64 = 128;
+const VNODES_PER_SHARD: u64 = 128;
 
-impl Rule {
+impl ShardingRule {
     /// Builds a ring. Adding a shard moves keys only to the new shard.
     #[must_use]
     pub fn ring(shards: usize) -> Self {
-        let points = (0..shards as u64 * POINTS).map(|at| (mix(!at), at / POINTS));
+        let points =
+            (0..shards as u64 * VNODES_PER_SHARD).map(|at| (mix(!at), at / VNODES_PER_SHARD));
         let mut points: Vec<(u64, u64)> = points.collect();
         points.sort();
         Self::Ring(points.into())
@@ -110,20 +111,21 @@ impl Rule {
         let shards = shards.max(1);
         match self {
             Self::Hash => {
-                let place = (u128::from(digest(key)) * shards as u128) >> 64;
-                place as usize
+                let bucket = (u128::from(hash_key(key)) * shards as u128) >> 64;
+                bucket as usize
             }
-            Self::Product(product, kind) => product.shard(*kind, value, shards as u64) as usize,
+            Self::Vendor(vendor, kind) => vendor.shard(*kind, value, shards as u64) as usize,
             Self::Ring(points) => {
-                let hash = digest(key);
+                let hash = hash_key(key);
                 let next = points.get(points.partition_point(|it| it.0 < hash));
                 next.or(points.first()).map_or(0, |it| it.1 as usize % shards)
             }
             Self::Range(bounds) => bounds.partition_point(|bound| **bound <= *key) % shards,
-            Self::Sub(sub) => {
+            Self::Subpartitioned(sub) => {
                 let (outer, inner) = key.split_at(sub.width.min(key.len()));
-                let run = sub.run(sub.outer.shard(outer, sub.runs(shards)), shards);
-                run.start + sub.inner.shard(inner, run.len())
+                let partition_shards = sub
+                    .partition_shards(sub.outer.shard(outer, sub.partition_count(shards)), shards);
+                partition_shards.start + sub.inner.shard(inner, partition_shards.len())
             }
             Self::List(lists) => {
                 lists.iter().position(|it| it.contains(value)).unwrap_or(lists.len()) % shards
@@ -135,34 +137,34 @@ impl Rule {
     /// Returns the shards that may hold keys between two prefixes: all of them unless the rule is
     /// `Range`. `high_exclusive` omits keys that start with `high`.
     #[must_use]
-    pub fn between(
+    pub fn shards_in_range(
         &self,
         low: &[Value],
         high: &[Value],
-        is_open: bool,
+        high_exclusive: bool,
         shards: usize,
     ) -> Vec<usize> {
         let Self::Range(bounds) = self else { return (0..shards).collect() };
         let first = bounds.partition_point(|bound| **bound <= *low);
-        let last =
-            bounds.partition_point(|bound| **bound < *high || !is_open && bound.starts_with(high));
+        let last = bounds
+            .partition_point(|bound| **bound < *high || !high_exclusive && bound.starts_with(high));
         if first > last {
             return Vec::new();
         }
         let mut found = alloc::vec![false; shards];
-        (first..=last).take(shards).for_each(|piece| found[piece % shards] = true);
+        (first..=last).take(shards).for_each(|range| found[range % shards] = true);
         (0..shards).filter(|shard| found[*shard]).collect()
     }
 
     /// The SHARD BY keyword.
     #[must_use]
-    pub fn word(&self) -> &'static str {
+    pub fn keyword(&self) -> &'static str {
         match self {
-            Self::Hash | Self::Product(..) => "HASH",
+            Self::Hash | Self::Vendor(..) => "HASH",
             Self::Ring(_) => "RING",
             Self::Range(_) => "RANGE",
             Self::List(_) => "LIST",
-            Self::Sub(sub) => sub.outer.word(),
+            Self::Subpartitioned(sub) => sub.outer.keyword(),
             Self::Reference => "REFERENCE",
         }
     }
@@ -170,38 +172,41 @@ impl Rule {
 
 #[cfg(test)]
 mod tests {
-    use super::Rule;
+    use super::ShardingRule;
     use crate::value::Value;
     use alloc::vec;
 
     #[test]
-    fn a_range_has_the_shards_of_its_values() {
+    fn range_pruning_matches_point_routing() {
         let bounds = [10, 20, 30, 40].map(|it| vec![Value::Integer(it)]).to_vec();
-        let rule = Rule::Range(bounds);
+        let rule = ShardingRule::Range(bounds);
         for shards in 1..7 {
             for low in 0..50 {
                 for high in low..50 {
-                    let found = rule.between(
+                    let found = rule.shards_in_range(
                         &[Value::Integer(low)],
                         &[Value::Integer(high)],
                         false,
                         shards,
                     );
-                    let each = (low..=high).map(|it| rule.shard(&[Value::Integer(it)], shards));
-                    let mut each: vec::Vec<usize> = each.collect();
-                    each.sort_unstable();
-                    each.dedup();
-                    assert_eq!(found, each, "{low}..{high} on {shards}");
+                    let expected = (low..=high).map(|it| rule.shard(&[Value::Integer(it)], shards));
+                    let mut expected: vec::Vec<usize> = expected.collect();
+                    expected.sort_unstable();
+                    expected.dedup();
+                    assert_eq!(found, expected, "{low}..{high} on {shards}");
                 }
             }
         }
     }
 
     #[test]
-    fn equal_values_lie_on_one_shard() {
+    fn equal_values_hash_to_same_shard() {
         for number in -500..500 {
-            let (whole, real) = (Value::Integer(number), Value::Real(number as f64));
-            assert_eq!(Rule::Hash.shard(&[whole], 7), Rule::Hash.shard(&[real], 7));
+            let (integer, real) = (Value::Integer(number), Value::Real(number as f64));
+            assert_eq!(
+                ShardingRule::Hash.shard(&[integer], 7),
+                ShardingRule::Hash.shard(&[real], 7)
+            );
         }
     }
 }

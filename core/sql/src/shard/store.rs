@@ -1,13 +1,16 @@
 //! A shard's in-memory row store and B-tree indexes.
 
-use super::chunk::{Chunk, Chunks};
-use super::open::Transactions;
-use super::sight::{Covers, Sight};
-use super::{Answer, Request};
+use super::chunk::{Chunk, ChunkCache};
+use super::mvcc::MvccState;
+use super::read_view::{Overlays, ReadView};
+use super::{ShardRequest, ShardResponse};
 use crate::catalog::{Index, Table};
 use crate::dialect::Dialect;
-use crate::problem::{Outcome, Problem};
-use crate::step::{Given, Go, Meter, Phase, Run, Step, scanned, tell};
+use crate::error::{SqlError, SqlResult};
+use crate::executor::{
+    AggregateMode, Executor, PhysicalPlan, ResourceMeter, RowFlow, StageOutput, report_progress,
+    visit_scanned_columns,
+};
 use crate::value::{Row, Value};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -15,107 +18,112 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::Watch;
+use shardlab_base::BudgetRef;
 use smallvec::SmallVec;
 
 /// Indexed values followed by the row ID. Single-column keys are stored inline, which saves cache
 /// misses.
-pub(super) type Key = SmallVec<[Value; 2]>;
+pub(super) type IndexKey = SmallVec<[Value; 2]>;
 
 /// The tables and transaction state of one shard.
 #[derive(Clone, Debug, Default)]
-pub struct Store {
+pub struct ShardStore {
     dialect: Dialect,
     /// Maximum number of rows processed per request.
-    work: u64,
-    parts: BTreeMap<String, Part>,
-    pub(super) transactions: Transactions,
+    work_limit: u64,
+    partitions: BTreeMap<String, TablePartition>,
+    pub(super) transactions: MvccState,
     /// Disables vectorized execution, for differential tests.
-    pub by_rows: bool,
+    pub row_at_a_time: bool,
     /// Progress callback, which may cancel the request.
-    pub watch: Watch,
+    pub budget: BudgetRef,
 }
 
 /// The rows of one table on one shard.
 #[derive(Clone, Debug)]
-pub struct Part {
+pub struct TablePartition {
     table: Rc<Table>,
     /// Rows by ID. The ID is also each row's last value.
     rows: BTreeMap<i64, Row>,
     /// Parallel to `table.indexes`.
-    indexes: Vec<BTreeMap<Key, Row>>,
-    chunks: Chunks,
+    indexes: Vec<BTreeMap<IndexKey, Row>>,
+    chunks: ChunkCache,
     /// Total size of the rows' values.
     pub bytes: u64,
 }
 
-impl Store {
+impl ShardStore {
     #[must_use]
-    pub fn new(dialect: Dialect, work: u64) -> Self {
-        Self { dialect, work, ..Self::default() }
+    pub fn new(dialect: Dialect, work_limit: u64) -> Self {
+        Self { dialect, work_limit, ..Self::default() }
     }
 
     #[must_use]
-    pub fn part(&self, table: &str) -> Option<&Part> {
-        self.parts.iter().find(|(name, _)| name.as_str() == table).map(|(_, part)| part)
+    pub fn partition(&self, table: &str) -> Option<&TablePartition> {
+        self.partitions
+            .iter()
+            .find(|(name, _)| name.as_str() == table)
+            .map(|(_, partition)| partition)
     }
 
-    pub fn answer(&mut self, request: &Request) -> Answer {
-        self.measured(request).0
+    pub fn handle(&mut self, request: &ShardRequest) -> ShardResponse {
+        self.handle_metered(request).0
     }
 
     /// Handles a request and also returns the number of rows processed.
-    pub fn measured(&mut self, request: &Request) -> (Answer, u64) {
-        let (mut work, watch) = (request.rows(), self.watch);
+    pub fn handle_metered(&mut self, request: &ShardRequest) -> (ShardResponse, u64) {
+        let (mut work, watch) = (request.rows(), self.budget);
         let done = match request {
-            Request::Define(table) => {
-                let part = self
-                    .parts
+            ShardRequest::DefineTable(table) => {
+                let partition = self
+                    .partitions
                     .entry(table.name.clone())
-                    .or_insert_with(|| Part::new(Rc::clone(table)));
-                part.define(Rc::clone(table));
-                Ok(Answer::Done)
+                    .or_insert_with(|| TablePartition::new(Rc::clone(table)));
+                partition.set_schema(Rc::clone(table));
+                Ok(ShardResponse::Done)
             }
-            Request::Forget(table) => {
-                self.parts.remove(table);
-                Ok(Answer::Done)
+            ShardRequest::DropTable(table) => {
+                self.partitions.remove(table);
+                Ok(ShardResponse::Done)
             }
-            Request::Run(step, given) => {
-                self.want(step);
-                let (answer, done) = self.run(step, given, None);
+            ShardRequest::Run(step, inputs) => {
+                self.materialize_chunks(step);
+                let (response, done) = self.run(step, inputs, None);
                 work = done;
-                answer
+                response
             }
-            Request::Find(table, index, keys) => {
-                self.find(table, (*index, keys), None).map(Answer::Rows)
+            ShardRequest::Probe(table, index, keys) => {
+                self.find(table, (*index, keys), None).map(ShardResponse::Rows)
             }
-            Request::Change(table, gone, come) => self
-                .known_mut(table)
-                .and_then(|part| part.change(gone, come, watch))
-                .map(|()| Answer::Done),
-            Request::Within(scene, request) => return self.within(scene, request),
-            Request::Prepare(number, changes) => {
-                self.prepare(*number, changes).map(|()| Answer::Done)
+            ShardRequest::Write(table, deleted, inserted) => self
+                .require_partition_mut(table)
+                .and_then(|partition| partition.apply_write(deleted, inserted, watch))
+                .map(|()| ShardResponse::Done),
+            ShardRequest::InTransaction(context, request) => {
+                return self.handle_in_transaction(context, request);
             }
-            Request::Commit(number, commit, tide) => {
-                self.commit(*number, *commit, *tide).map(|()| Answer::Done)
+            ShardRequest::Prepare(txn_id, write_ids) => {
+                self.prepare(*txn_id, write_ids).map(|()| ShardResponse::Done)
+            }
+            ShardRequest::Commit(txn_id, commit, watermark) => {
+                self.commit(*txn_id, *commit, *watermark).map(|()| ShardResponse::Done)
             }
         };
-        (done.unwrap_or_else(Answer::Failed), work)
+        (done.unwrap_or_else(ShardResponse::Failed), work)
     }
 
-    pub fn parts(&self) -> impl Iterator<Item = (&str, &Part)> {
-        self.parts.iter().map(|(name, part)| (name.as_str(), part))
+    pub fn partitions(&self) -> impl Iterator<Item = (&str, &TablePartition)> {
+        self.partitions.iter().map(|(name, partition)| (name.as_str(), partition))
     }
 
     /// Builds the column vectors that a plan fragment scans.
-    pub(super) fn want(&mut self, step: &Step) {
-        if self.by_rows {
+    pub(super) fn materialize_chunks(&mut self, step: &PhysicalPlan) {
+        if self.row_at_a_time {
             return;
         }
-        scanned(step, None, &mut |table, columns| {
-            if let Ok(part) = self.known_mut(table) {
-                part.chunks.want(&part.rows, columns);
+        visit_scanned_columns(step, None, &mut |table, columns| {
+            if let Ok(partition) = self.require_partition_mut(table) {
+                partition.chunks.materialize(&partition.rows, columns);
             }
         });
     }
@@ -123,30 +131,30 @@ impl Store {
     /// Executes a plan fragment and also returns the number of rows processed.
     pub(super) fn run(
         &self,
-        step: &Step,
-        given: &[(usize, Rc<Given>)],
-        covers: Option<&Covers>,
-    ) -> (Outcome<Answer>, u64) {
-        let last = given.iter().map(|(stage, _)| stage + 1).max().unwrap_or(0);
+        step: &PhysicalPlan,
+        inputs: &[(usize, Rc<StageOutput>)],
+        overlays: Option<&Overlays>,
+    ) -> (SqlResult<ShardResponse>, u64) {
+        let last = inputs.iter().map(|(stage, _)| stage + 1).max().unwrap_or(0);
         let mut stages = vec![None; last];
-        for (stage, rows) in given {
+        for (stage, rows) in inputs {
             stages[*stage] = Some(Rc::clone(rows));
         }
-        let meter = Meter::new(self.work).watched(self.watch);
-        let run = Run {
+        let meter = ResourceMeter::new(self.work_limit).with_watch(self.budget);
+        let run = Executor {
             dialect: self.dialect,
-            store: Some(Sight { store: self, covers }),
-            given: &stages,
+            store: Some(ReadView { store: self, overlays }),
+            stage_outputs: &stages,
             outer: None,
             meter: &meter,
         };
-        let answer = match step {
-            Step::Group(group) if group.phase == Phase::Sent => {
-                run.block(group).map(Answer::Groups)
+        let response = match step {
+            PhysicalPlan::Aggregate(group) if group.mode == AggregateMode::PartialBlock => {
+                run.aggregate_to_block(group).map(ShardResponse::Groups)
             }
-            _ => run.all(step).map(Answer::Rows),
+            _ => run.collect_rows(step).map(ShardResponse::Rows),
         };
-        (answer, meter.done())
+        (response, meter.rows_processed())
     }
 
     /// Looks up each key in an index.
@@ -154,16 +162,16 @@ impl Store {
         &self,
         table: &str,
         (index, keys): (usize, &[Row]),
-        covers: Option<&Covers>,
-    ) -> Outcome<Vec<Row>> {
-        let Some(part) = (Sight { store: self, covers }).part(table) else {
-            return Err(unknown(table));
+        overlays: Option<&Overlays>,
+    ) -> SqlResult<Vec<Row>> {
+        let Some(partition) = (ReadView { store: self, overlays }).partition(table) else {
+            return Err(unknown_table(table));
         };
         let mut found = Vec::new();
         for key in keys {
-            part.reach(index, key, None, None, &mut |row| {
+            partition.scan_index(index, key, None, None, &mut |row| {
                 found.push(Rc::clone(row));
-                Ok(Go::On)
+                Ok(RowFlow::Continue)
             })?;
         }
         Ok(found)
@@ -175,34 +183,39 @@ impl Store {
         table: &str,
         index: usize,
         value: &Value,
-        see: &mut dyn FnMut(&Row),
-    ) -> Outcome<()> {
-        let found = self.known(table)?.within(index, core::slice::from_ref(value), None, None)?;
-        found.for_each(|(_, row)| see(row));
+        visit: &mut dyn FnMut(&Row),
+    ) -> SqlResult<()> {
+        let found = self.require_partition(table)?.index_range(
+            index,
+            core::slice::from_ref(value),
+            None,
+            None,
+        )?;
+        found.for_each(|(_, row)| visit(row));
         Ok(())
     }
 
-    pub(super) fn known(&self, table: &str) -> Outcome<&Part> {
-        self.part(table).ok_or_else(|| unknown(table))
+    pub(super) fn require_partition(&self, table: &str) -> SqlResult<&TablePartition> {
+        self.partition(table).ok_or_else(|| unknown_table(table))
     }
 
-    pub(super) fn known_mut(&mut self, table: &str) -> Outcome<&mut Part> {
-        let part = self.parts.iter_mut().find(|(name, _)| name.as_str() == table);
-        part.map(|(_, part)| part).ok_or_else(|| unknown(table))
+    pub(super) fn require_partition_mut(&mut self, table: &str) -> SqlResult<&mut TablePartition> {
+        let partition = self.partitions.iter_mut().find(|(name, _)| name.as_str() == table);
+        partition.map(|(_, partition)| partition).ok_or_else(|| unknown_table(table))
     }
 }
 
 /// Reports progress every 256 rows. One written row costs as much as 16 read rows.
-pub(super) fn writes(watch: Watch, at: usize) -> Outcome<()> {
-    if at % 256 == 255 { tell(watch, 256 * 16) } else { Ok(()) }
+pub(super) fn report_write_progress(watch: BudgetRef, at: usize) -> SqlResult<()> {
+    if at % 256 == 255 { report_progress(watch, 256 * 16) } else { Ok(()) }
 }
 
-fn unknown(table: &str) -> Problem {
-    Problem::new(format!("this shard has no table {table}"))
+fn unknown_table(table: &str) -> SqlError {
+    SqlError::new(format!("this shard has no table {table}"))
 }
 
-fn key(index: &Index, row: &Row) -> Key {
-    let mut key = Key::with_capacity(index.columns.len() + 1);
+fn index_key(index: &Index, row: &Row) -> IndexKey {
+    let mut key = IndexKey::with_capacity(index.columns.len() + 1);
     key.extend(index.columns.iter().map(|at| row[*at].clone()));
     key.extend(row.last().cloned());
     key
@@ -210,27 +223,27 @@ fn key(index: &Index, row: &Row) -> Key {
 
 /// The size of a row without its ID.
 fn bytes(row: &Row) -> u64 {
-    row.iter().rev().skip(1).map(Value::bytes).sum()
+    row.iter().rev().skip(1).map(Value::size_bytes).sum()
 }
 
-pub(super) fn number(row: &Row) -> i64 {
-    if let Some(Value::Integer(number)) = row.last() { *number } else { 0 }
+pub(super) fn row_id(row: &Row) -> i64 {
+    if let Some(Value::Integer(row_id)) = row.last() { *row_id } else { 0 }
 }
 
-impl Part {
+impl TablePartition {
     fn new(table: Rc<Table>) -> Self {
         Self {
             table,
             rows: BTreeMap::new(),
             indexes: Vec::new(),
-            chunks: Chunks::default(),
+            chunks: ChunkCache::default(),
             bytes: 0,
         }
     }
 
-    pub(super) fn of(table: Rc<Table>) -> Self {
+    pub(super) fn with_indexes(table: Rc<Table>) -> Self {
         let indexes = table.indexes.iter().map(|_| BTreeMap::new()).collect();
-        Self { table, rows: BTreeMap::new(), indexes, chunks: Chunks::default(), bytes: 0 }
+        Self { table, rows: BTreeMap::new(), indexes, chunks: ChunkCache::default(), bytes: 0 }
     }
 
     /// Returns the columnar chunks if they cover every row.
@@ -242,7 +255,7 @@ impl Part {
         &self.table
     }
 
-    pub(super) fn numbered(&self) -> impl Iterator<Item = (&i64, &Row)> {
+    pub(super) fn rows_with_ids(&self) -> impl Iterator<Item = (&i64, &Row)> {
         self.rows.iter()
     }
 
@@ -262,15 +275,15 @@ impl Part {
     }
 
     /// Installs a table definition, building new indexes and reusing unchanged ones.
-    fn define(&mut self, table: Rc<Table>) {
+    fn set_schema(&mut self, table: Rc<Table>) {
         let indexes = table.indexes.iter().map(|index| {
             let old = self.table.indexes.iter().position(|it| it == index);
             if let Some(old) = old.and_then(|at| self.indexes.get_mut(at)) {
                 return core::mem::take(old);
             }
             let mut rows = BTreeMap::new();
-            for row in self.rows.values().filter(|row| index.has(row)) {
-                rows.insert(key(index, row), Rc::clone(row));
+            for row in self.rows.values().filter(|row| index.includes_row(row)) {
+                rows.insert(index_key(index, row), Rc::clone(row));
             }
             rows
         });
@@ -280,17 +293,17 @@ impl Part {
 
     /// Returns the index entries with prefix `equal` whose next column is within the inclusive
     /// bounds.
-    pub(super) fn within<'p>(
+    pub(super) fn index_range<'p>(
         &'p self,
         index: usize,
         equal: &'p [Value],
         low: Option<&Value>,
         high: Option<&'p Value>,
-    ) -> Outcome<impl Iterator<Item = (&'p Key, &'p Row)> + use<'p>> {
+    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, &'p Row)> + use<'p>> {
         let Some(rows) = self.indexes.get(index) else {
-            return Err(Problem::new(format!("{} has no index {index}", self.table.name)));
+            return Err(SqlError::new(format!("{} has no index {index}", self.table.name)));
         };
-        let from: Key = equal.iter().chain(low).cloned().collect();
+        let from: IndexKey = equal.iter().chain(low).cloned().collect();
         Ok(rows.range(from..).take_while(move |(key, _)| {
             key.starts_with(equal)
                 && high.is_none_or(|high| key.get(equal.len()).is_some_and(|it| it <= high))
@@ -298,61 +311,66 @@ impl Part {
     }
 
     /// Deletes and inserts rows atomically.
-    fn change(&mut self, gone: &[i64], come: &[Row], watch: Watch) -> Outcome<()> {
-        let old: Vec<Row> = gone.iter().filter_map(|it| self.rows.get(it).cloned()).collect();
+    fn apply_write(
+        &mut self,
+        deleted: &[i64],
+        inserted: &[Row],
+        watch: BudgetRef,
+    ) -> SqlResult<()> {
+        let old: Vec<Row> = deleted.iter().filter_map(|it| self.rows.get(it).cloned()).collect();
         old.iter().for_each(|row| self.remove(row));
-        for (at, row) in come.iter().enumerate() {
-            if let Err(problem) = writes(watch, at).and_then(|()| self.insert(row)) {
-                come[..at].iter().for_each(|row| self.remove(row));
+        for (at, row) in inserted.iter().enumerate() {
+            if let Err(error) = report_write_progress(watch, at).and_then(|()| self.insert(row)) {
+                inserted[..at].iter().for_each(|row| self.remove(row));
                 for row in &old {
                     self.insert(row)?;
                 }
-                return Err(problem);
+                return Err(error);
             }
         }
         Ok(())
     }
 
     fn remove(&mut self, row: &Row) {
-        self.chunks.touch(number(row));
-        self.bytes -= self.rows.remove(&number(row)).as_ref().map_or(0, bytes);
+        self.chunks.invalidate(row_id(row));
+        self.bytes -= self.rows.remove(&row_id(row)).as_ref().map_or(0, bytes);
         for (index, rows) in self.table.indexes.iter().zip(&mut self.indexes) {
-            rows.remove(&key(index, row));
+            rows.remove(&index_key(index, row));
         }
     }
 
-    pub(super) fn take(&mut self, number: i64) -> Option<Row> {
-        let row = self.rows.get(&number).cloned();
+    pub(super) fn take(&mut self, row_id: i64) -> Option<Row> {
+        let row = self.rows.get(&row_id).cloned();
         row.iter().for_each(|row| self.remove(row));
         row
     }
 
     /// Inserts without checking uniqueness.
     pub(super) fn put(&mut self, row: &Row) {
-        self.chunks.touch(number(row));
+        self.chunks.invalidate(row_id(row));
         self.bytes += bytes(row);
-        self.bytes -= self.rows.insert(number(row), Rc::clone(row)).as_ref().map_or(0, bytes);
+        self.bytes -= self.rows.insert(row_id(row), Rc::clone(row)).as_ref().map_or(0, bytes);
         for (index, rows) in self.table.indexes.iter().zip(&mut self.indexes) {
-            if index.has(row) {
-                rows.insert(key(index, row), Rc::clone(row));
+            if index.includes_row(row) {
+                rows.insert(index_key(index, row), Rc::clone(row));
             }
         }
     }
 
-    fn insert(&mut self, row: &Row) -> Outcome<()> {
-        if self.rows.contains_key(&number(row)) {
-            let message = format!("there is a row {} in {} already", number(row), self.table.name);
-            return Err(Problem::new(message));
+    fn insert(&mut self, row: &Row) -> SqlResult<()> {
+        if self.rows.contains_key(&row_id(row)) {
+            let message = format!("there is a row {} in {} already", row_id(row), self.table.name);
+            return Err(SqlError::new(message));
         }
         for (at, index) in
             self.table.indexes.iter().enumerate().filter(|(_, it)| it.is_checked_locally())
         {
-            let mut key = key(index, row);
+            let mut key = index_key(index, row);
             key.pop();
             // NULL keys never conflict.
-            let is_whole = index.has(row) && !key.iter().any(Value::is_null);
-            if is_whole && self.within(at, &key, None, None)?.next().is_some() {
-                return Err(self.table.taken(index, &key));
+            let can_conflict = index.includes_row(row) && !key.iter().any(Value::is_null);
+            if can_conflict && self.index_range(at, &key, None, None)?.next().is_some() {
+                return Err(self.table.unique_violation(index, &key));
             }
         }
         self.put(row);

@@ -1,8 +1,8 @@
 //! Messages between the gateway and the shards, and their simulated sizes.
 
 use crate::catalog::Table;
-use crate::problem::Problem;
-use crate::step::{Block, Given, Step};
+use crate::error::SqlError;
+use crate::executor::{PhysicalPlan, RowBlock, StageOutput};
 use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -10,36 +10,36 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug)]
-pub enum Request {
+pub enum ShardRequest {
     /// Creates a table or updates its definition and indexes.
-    Define(Rc<Table>),
-    Forget(String),
+    DefineTable(Rc<Table>),
+    DropTable(String),
     /// Executes a plan fragment, given the outputs of earlier stages by stage index.
-    Run(Rc<Step>, Vec<(usize, Rc<Given>)>),
+    Run(Rc<PhysicalPlan>, Vec<(usize, Rc<StageOutput>)>),
     /// Looks up keys in the table's index at this position.
-    Find(String, usize, Vec<Row>),
+    Probe(String, usize, Vec<Row>),
     /// Atomically deletes row IDs and inserts rows. Fails on a local unique violation.
-    Change(String, Vec<i64>, Vec<Row>),
+    Write(String, Vec<i64>, Vec<Row>),
     /// Runs the inner request in a transaction.
-    Within(Rc<Scene>, Box<Self>),
+    InTransaction(Rc<TxnContext>, Box<Self>),
     /// Phase one of two-phase commit: the transaction ID and the write IDs that must be present.
     Prepare(u64, Vec<u32>),
     /// Phase two: the transaction ID and its commit sequence number.
-    Commit(u64, u64, Tide),
+    Commit(u64, u64, GcWatermark),
 }
 
 /// The set of commits visible to a reader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Snapshot {
     /// Inclusive upper bound on visible commit sequence numbers.
-    pub upto: u64,
+    pub last_commit: u64,
     /// Commits that are invisible because a participant had not yet acknowledged them.
-    pub without: Rc<[u64]>,
+    pub in_progress: Rc<[u64]>,
 }
 
 /// Garbage-collection watermarks for transactions and row versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tide {
+pub struct GcWatermark {
     /// All transactions with lower IDs have finished.
     pub transaction: u64,
     /// Undo records up to and including this commit can be dropped.
@@ -47,76 +47,82 @@ pub struct Tide {
 }
 
 /// Row IDs by table, for a READ COMMITTED recheck.
-pub type Newest = Option<Rc<[(Rc<str>, Vec<i64>)]>>;
+pub type RecheckRows = Option<Rc<[(Rc<str>, Vec<i64>)]>>;
 
 /// Transaction state sent with each read or write.
 #[derive(Clone, Debug, Default)]
-pub struct Scene {
+pub struct TxnContext {
     pub transaction: u64,
     pub snapshot: Snapshot,
     /// The transaction's live writes on this shard; any others were rolled back.
-    pub changes: Vec<u32>,
+    pub write_ids: Vec<u32>,
     /// The ID of this request if it is a write.
-    pub next: u32,
+    pub next_write_id: u32,
     /// Rows read at their latest committed version, regardless of the snapshot.
-    pub newest: Newest,
-    pub tide: Tide,
+    pub recheck_rows: RecheckRows,
+    pub watermark: GcWatermark,
 }
 
 #[derive(Clone, Debug)]
-pub enum Answer {
+pub enum ShardResponse {
     Done,
     Rows(Vec<Row>),
     /// Partial aggregates, one row per group.
-    Groups(Block),
-    Failed(Problem),
+    Groups(RowBlock),
+    Failed(SqlError),
 }
 
-const HEAD: u64 = 32;
+const HEADER_BYTES: u64 = 32;
 
-const SCENE: u64 = 36;
+const TXN_CONTEXT_BYTES: u64 = 36;
 
 fn row_bytes(row: &[Value]) -> u64 {
-    4 + row.iter().map(Value::bytes).sum::<u64>()
+    4 + row.iter().map(Value::size_bytes).sum::<u64>()
 }
 
 fn bytes(rows: &[Row]) -> u64 {
     rows.iter().map(|row| row_bytes(row)).sum()
 }
 
-impl Request {
+impl ShardRequest {
     /// The number of rows in the payload.
     #[must_use]
     pub fn rows(&self) -> u64 {
         match self {
-            Self::Run(_, given) => given.iter().map(|(_, it)| it.rows().len() as u64).sum(),
-            Self::Find(_, _, rows) | Self::Change(_, _, rows) => rows.len() as u64,
-            Self::Within(_, request) => request.rows(),
-            Self::Define(_) | Self::Forget(_) | Self::Prepare(..) | Self::Commit(..) => 0,
+            Self::Run(_, inputs) => inputs.iter().map(|(_, it)| it.rows().len() as u64).sum(),
+            Self::Probe(_, _, rows) | Self::Write(_, _, rows) => rows.len() as u64,
+            Self::InTransaction(_, request) => request.rows(),
+            Self::DefineTable(_) | Self::DropTable(_) | Self::Prepare(..) | Self::Commit(..) => 0,
         }
     }
 
     /// Simulated wire size, excluding the plan.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        HEAD + match self {
-            Self::Run(_, given) => given.iter().map(|(_, it)| bytes(it.rows())).sum(),
-            Self::Find(_, _, rows) => bytes(rows),
-            Self::Change(_, gone, rows) => 8 * gone.len() as u64 + bytes(rows),
-            Self::Within(scene, request) => {
-                let without = 8 * scene.snapshot.without.len() as u64;
-                let newest = scene.newest.iter().flat_map(|it| it.iter());
-                let newest: u64 = newest.map(|(_, rows)| 8 * rows.len() as u64).sum();
-                return request.bytes() + SCENE + 4 * scene.changes.len() as u64 + without + newest;
+        HEADER_BYTES
+            + match self {
+                Self::Run(_, inputs) => inputs.iter().map(|(_, it)| bytes(it.rows())).sum(),
+                Self::Probe(_, _, rows) => bytes(rows),
+                Self::Write(_, deleted, rows) => 8 * deleted.len() as u64 + bytes(rows),
+                Self::InTransaction(context, request) => {
+                    let in_progress = 8 * context.snapshot.in_progress.len() as u64;
+                    let recheck_rows = context.recheck_rows.iter().flat_map(|it| it.iter());
+                    let recheck_rows: u64 =
+                        recheck_rows.map(|(_, rows)| 8 * rows.len() as u64).sum();
+                    return request.bytes()
+                        + TXN_CONTEXT_BYTES
+                        + 4 * context.write_ids.len() as u64
+                        + in_progress
+                        + recheck_rows;
+                }
+                Self::Prepare(_, write_ids) => 8 + 4 * write_ids.len() as u64,
+                Self::Commit(..) => 32,
+                Self::DefineTable(_) | Self::DropTable(_) => 0,
             }
-            Self::Prepare(_, changes) => 8 + 4 * changes.len() as u64,
-            Self::Commit(..) => 32,
-            Self::Define(_) | Self::Forget(_) => 0,
-        }
     }
 }
 
-impl Answer {
+impl ShardResponse {
     /// The number of rows in the payload.
     #[must_use]
     pub fn rows(&self) -> u64 {
@@ -130,10 +136,11 @@ impl Answer {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        HEAD + match self {
-            Self::Rows(rows) => bytes(rows),
-            Self::Groups(block) => block.rows().map(row_bytes).sum(),
-            Self::Done | Self::Failed(_) => 0,
-        }
+        HEADER_BYTES
+            + match self {
+                Self::Rows(rows) => bytes(rows),
+                Self::Groups(block) => block.rows().map(row_bytes).sum(),
+                Self::Done | Self::Failed(_) => 0,
+            }
     }
 }

@@ -4,8 +4,8 @@
 //! Without ORDER BY, rows are sorted as text. The `sql_server` suite runs the same files against a
 //! real server.
 
-use super::said;
-use crate::{Cluster, Settings, Spread};
+use super::query_rows;
+use crate::{Cluster, DefaultSharding, Settings};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -13,20 +13,20 @@ use alloc::vec::Vec;
 /// Splits a file into statements and their expected rows.
 fn statements(text: &str) -> Vec<(String, Vec<&str>)> {
     let mut statements: Vec<(String, Vec<&str>)> = Vec::new();
-    let mut open = String::new();
+    let mut pending = String::new();
     for line in text.lines() {
         if let Some(answer) = line.strip_prefix("-- ") {
-            if let Some((_, answers)) = statements.last_mut() {
-                answers.push(answer);
+            if let Some((_, expected)) = statements.last_mut() {
+                expected.push(answer);
             }
             continue;
         }
-        open += line;
-        if let Some(whole) = open.strip_suffix(';') {
-            statements.push((whole.to_string(), Vec::new()));
-            open.clear();
-        } else if !open.is_empty() {
-            open.push('\n');
+        pending += line;
+        if let Some(sql) = pending.strip_suffix(';') {
+            statements.push((sql.to_string(), Vec::new()));
+            pending.clear();
+        } else if !pending.is_empty() {
+            pending.push('\n');
         }
     }
     statements
@@ -35,87 +35,88 @@ fn statements(text: &str) -> Vec<(String, Vec<&str>)> {
 fn check(name: &str, text: &str) {
     let statements = statements(text);
     assert!(statements.len() > 5, "{name} has too few statements");
-    let mut wrong = String::new();
+    let mut mismatches = String::new();
     for shards in [1, 3, 8] {
-        for (word, spread) in Spread::ALL {
-            let mut cluster = Cluster::new(Settings { shards, spread, ..Settings::default() });
-            for (statement, answers) in &statements {
-                let mut rows = said(&mut cluster, statement);
-                let is_refused = rows.first().is_some_and(|it| it.starts_with("error: "));
-                if is_refused && *answers == ["!"] {
+        for (label, default_sharding) in DefaultSharding::ALL {
+            let mut cluster =
+                Cluster::new(Settings { shards, default_sharding, ..Settings::default() });
+            for (statement, expected) in &statements {
+                let mut rows = query_rows(&mut cluster, statement);
+                let is_error = rows.first().is_some_and(|it| it.starts_with("error: "));
+                if is_error && *expected == ["!"] {
                     continue;
                 }
                 if !statement.to_lowercase().contains("order by") {
                     rows.sort();
                 }
-                if rows != *answers && wrong.len() < 20_000 {
-                    wrong += &format!(
-                        "{shards} shards, by {word}: {statement}\n{rows:?}\n{answers:?}\n\n"
+                if rows != *expected && mismatches.len() < 20_000 {
+                    mismatches += &format!(
+                        "{shards} shards, by {label}: {statement}\n{rows:?}\n{expected:?}\n\n"
                     );
                 }
             }
         }
     }
-    assert!(wrong.is_empty(), "{name}:\n{wrong}");
+    assert!(mismatches.is_empty(), "{name}:\n{mismatches}");
 }
 
 #[test]
-fn changes_give_rows_back() {
+fn returning() {
     check("returning", include_str!("agreed/returning.sql"));
 }
 
 #[test]
-fn windows_have_frames() {
+fn window_frames() {
     check("frames", include_str!("agreed/frames.sql"));
 }
 
 #[test]
-fn rows_follow_from_others() {
+fn recursive_ctes() {
     check("recursive", include_str!("agreed/recursive.sql"));
 }
 
 #[test]
-fn sources_see_those_before_them() {
+fn lateral_joins() {
     check("lateral", include_str!("agreed/lateral.sql"));
 }
 
 #[test]
-fn times_are_reckoned_with() {
+fn datetime_arithmetic() {
     check("times", include_str!("agreed/times.sql"));
 }
 
 #[test]
-fn rows_are_compared_value_by_value() {
+fn row_comparisons() {
     check("rows", include_str!("agreed/rows.sql"));
 }
 
 #[test]
-fn rows_change_by_others() {
+fn update_from_and_delete_using() {
     check("sources", include_str!("agreed/sources.sql"));
 }
 
 #[test]
-fn rows_that_are_there_already_change() {
+fn on_conflict() {
     check("conflict", include_str!("agreed/conflict.sql"));
 }
 
 #[test]
-fn exact_numbers_stay_exact() {
+fn numeric_precision() {
     check("numeric", include_str!("agreed/numeric.sql"));
 }
 
 #[test]
-fn numbers_end_where_their_types_do() {
+fn integer_overflow() {
     check("whole", include_str!("agreed/whole.sql"));
 }
 
 #[test]
-fn a_change_has_queries_with_names() {
+fn ctes_in_dml() {
     check("with", include_str!("agreed/with.sql"));
 }
 
 #[test]
-fn columns_come_and_go() {
+fn add_and_drop_column() {
     check("alter", include_str!("agreed/alter.sql"));
 }
 
@@ -125,11 +126,11 @@ fn variances_are_merged_exactly() {
 }
 
 #[test]
-fn moments_have_offsets() {
+fn time_zones() {
     check("zones", include_str!("agreed/zones.sql"));
 }
 
 #[test]
-fn an_index_has_only_some_rows() {
+fn partial_indexes() {
     check("partial", include_str!("agreed/partial.sql"));
 }

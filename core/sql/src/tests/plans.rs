@@ -1,6 +1,6 @@
 //! Shard pruning, pushdown and EXPLAIN.
 
-use super::{cluster, said};
+use super::{cluster, query_rows};
 use crate::{Cluster, Dialect, Reply};
 use alloc::string::String;
 
@@ -21,19 +21,19 @@ const SHOP: &str = "
 
 fn shop() -> Cluster {
     let mut cluster = cluster(4, Dialect::Postgres);
-    cluster.run(SHOP).unwrap_or_else(|problem| panic!("{}", problem.shown(SHOP)));
+    cluster.run(SHOP).unwrap_or_else(|error| panic!("{}", error.render(SHOP)));
     cluster
 }
 
 fn reply(cluster: &mut Cluster, text: &str) -> Reply {
-    let replies = cluster.run(text).unwrap_or_else(|problem| panic!("{}", problem.shown(text)));
+    let replies = cluster.run(text).unwrap_or_else(|error| panic!("{}", error.render(text)));
     replies.into_iter().last().unwrap_or_default()
 }
 
 #[test]
-fn only_shards_that_can_have_rows_are_asked() {
+fn shards_are_pruned() {
     let mut cluster = shop();
-    for (condition, asked) in [
+    for (condition, shards) in [
         ("users WHERE id = 7", 1),
         ("users WHERE 7 = id AND name <> 'x'", 1),
         ("users WHERE id IN (7, 7)", 1),
@@ -53,12 +53,12 @@ fn only_shards_that_can_have_rows_are_asked() {
         ("countries", 1),
     ] {
         let found = reply(&mut cluster, &alloc::format!("SELECT * FROM {condition}"));
-        assert_eq!(found.traffic.messages, 2 * asked, "{condition}");
+        assert_eq!(found.traffic.messages, 2 * shards, "{condition}");
     }
 }
 
 #[test]
-fn shards_do_what_they_can() {
+fn work_is_pushed_down() {
     let mut cluster = shop();
     for (query, rows) in [
         // Four partial sums, and not a thousand rows.
@@ -84,22 +84,22 @@ fn shards_do_what_they_can() {
 }
 
 #[test]
-fn a_plan_says_what_else_there_was() {
+fn explain_lists_rejected_alternatives() {
     let mut cluster = shop();
     let query =
         "EXPLAIN SELECT u.name FROM users u JOIN orders o ON o.user_id = u.id WHERE u.id = 5";
-    let lines = said(&mut cluster, query).join("\n");
+    let lines = query_rows(&mut cluster, query).join("\n");
     assert!(lines.contains("1 of 4"), "{lines}");
     let query = "EXPLAIN SELECT count(*) FROM orders o JOIN items i ON i.order_id = o.id";
-    let lines = said(&mut cluster, query).join("\n");
+    let lines = query_rows(&mut cluster, query).join("\n");
     assert!(lines.contains("not: ") && lines.contains("would travel"), "{lines}");
-    let again: String = said(&mut shop(), query).join("\n");
+    let again: String = query_rows(&mut shop(), query).join("\n");
     assert_eq!(lines, again);
 }
 
 #[test]
-fn a_covering_index_answers_alone_and_follows_its_table() {
-    let before =
+fn covering_index_is_maintained_and_scanned_alone() {
+    let setup =
         "CREATE TABLE u (id INTEGER PRIMARY KEY, x INTEGER, email TEXT, name TEXT, age INTEGER);
         INSERT INTO u SELECT i, 0, 'e' || i, 'n' || i, i % 50 FROM generate_series(1, 300) i;
         CREATE UNIQUE INDEX by_email ON u (email) INCLUDE (name) GLOBAL;
@@ -109,29 +109,33 @@ fn a_covering_index_answers_alone_and_follows_its_table() {
         BEGIN; UPDATE u SET name = 'undone' WHERE id = 9; ROLLBACK;
         BEGIN; UPDATE u SET name = 'open' WHERE id = 10";
     let some = "FROM u WHERE email IN ('e7', 'e8', 'e9', 'e10') ORDER BY name";
-    super::everywhere(before, &alloc::format!("SELECT name {some}"), &["n9", "new", "open"]);
-    super::everywhere(before, &alloc::format!("SELECT age {some}"), &["9", "7", "10"]);
+    super::assert_on_all_layouts(
+        setup,
+        &alloc::format!("SELECT name {some}"),
+        &["n9", "new", "open"],
+    );
+    super::assert_on_all_layouts(setup, &alloc::format!("SELECT age {some}"), &["9", "7", "10"]);
     let mut cluster = super::cluster(8, crate::Dialect::Postgres);
-    cluster.run(before).expect("a table");
-    for (query, is_alone) in [
+    cluster.run(setup).expect("a table");
+    for (query, is_index_only) in [
         ("SELECT id, name FROM u WHERE email = 'e7'", true),
         ("SELECT name FROM u WHERE email = 'e7' AND age = 7", false),
         ("SELECT * FROM u WHERE email = 'e7'", false),
         ("DELETE FROM u WHERE email = 'e7'", false),
     ] {
-        let plan = super::said(&mut cluster, &alloc::format!("EXPLAIN {query}")).join("\n");
-        assert!(plan.contains("by_email") && plan.contains("alone") == is_alone, "{plan}");
+        let plan = super::query_rows(&mut cluster, &alloc::format!("EXPLAIN {query}")).join("\n");
+        assert!(plan.contains("by_email") && plan.contains("alone") == is_index_only, "{plan}");
     }
 }
 
 #[test]
-fn what_shards_have_sorted_is_merged_as_a_sort_would_have_it() {
-    let before = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER);
+fn merge_of_sorted_shards_matches_full_sort() {
+    let setup = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER);
         INSERT INTO t SELECT i, nullif(i * 7 % 10, 0) FROM generate_series(1, 200) i";
     let query = "SELECT n, id FROM t ORDER BY n DESC, id DESC LIMIT 4 OFFSET 18";
-    super::everywhere(before, query, &["- 20", "- 10", "9 197", "9 187"]);
-    super::everywhere(
-        before,
+    super::assert_on_all_layouts(setup, query, &["- 20", "- 10", "9 197", "9 187"]);
+    super::assert_on_all_layouts(
+        setup,
         "SELECT id FROM t WHERE id > 198 ORDER BY id LIMIT 9",
         &["199", "200"],
     );

@@ -4,18 +4,18 @@
 //! an error message. A blocked statement reports again when it finishes, prefixed with its session.
 
 use crate::parse::parse;
-use crate::{Cluster, Dialect, Progress, Reply, Settings, Spread};
+use crate::{Cluster, DefaultSharding, Dialect, Progress, Reply, Settings};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-fn word(reply: &Result<Reply, crate::Problem>) -> String {
+fn format_result(reply: &Result<Reply, crate::SqlError>) -> String {
     match reply {
-        Err(problem) => problem.message.clone(),
+        Err(error) => error.message.clone(),
         Ok(reply) if reply.columns.is_empty() => String::from("ok"),
         Ok(reply) => {
             let row = |row: &crate::value::Row| {
-                let row: Vec<String> = row.iter().map(|it| it.shown(Dialect::Postgres)).collect();
+                let row: Vec<String> = row.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
                 row.join(" ")
             };
             let rows: Vec<String> = reply.rows.iter().map(row).collect();
@@ -24,41 +24,46 @@ fn word(reply: &Result<Reply, crate::Problem>) -> String {
     }
 }
 
-fn played(cluster: &mut Cluster, play: &str) -> Vec<String> {
-    let mut told = Vec::new();
-    for line in play.lines().map(str::trim).filter(|line| !line.is_empty()) {
+fn run_script(cluster: &mut Cluster, script: &str) -> Vec<String> {
+    let mut output = Vec::new();
+    for line in script.lines().map(str::trim).filter(|line| !line.is_empty()) {
         let (session, text) = line.split_once(' ').unwrap_or_default();
         let session = session.parse().unwrap_or_default();
         let statements =
-            parse(text, Dialect::Postgres).unwrap_or_else(|it| panic!("{}", it.shown(text)));
+            parse(text, Dialect::Postgres).unwrap_or_else(|it| panic!("{}", it.render(text)));
         match cluster.start(session, &statements[0].0) {
-            Progress::Done(reply) => told.push(word(&reply)),
-            Progress::Waits => told.push("waits".to_string()),
+            Progress::Done(reply) => output.push(format_result(&reply)),
+            Progress::Blocked => output.push("waits".to_string()),
         }
-        while let Some((session, reply)) = cluster.go_on() {
-            told.push(format!("{session}: {}", word(&reply)));
+        while let Some((session, reply)) = cluster.resume_next() {
+            output.push(format!("{session}: {}", format_result(&reply)));
         }
     }
-    told
+    output
 }
 
 const SETUP: &str = "CREATE TABLE test (id INT PRIMARY KEY, value INT, code TEXT UNIQUE);
     INSERT INTO test VALUES (1, 10, 'a'), (2, 20, 'b'), (3, 30, 'c');";
 
 /// Runs the script for several shard counts and every default sharding.
-fn everywhere(play: &str, wanted: &[&str]) {
+fn assert_on_all_layouts(script: &str, expected: &[&str]) {
     for shards in [1, 2, 3, 8] {
-        for (way, spread) in Spread::ALL {
-            let mut cluster = Cluster::new(Settings { shards, spread, ..Settings::default() });
-            cluster.run(SETUP).unwrap_or_else(|problem| panic!("{}", problem.shown(SETUP)));
-            assert_eq!(played(&mut cluster, play), wanted, "{shards} shards, by {way}:{play}");
+        for (label, default_sharding) in DefaultSharding::ALL {
+            let mut cluster =
+                Cluster::new(Settings { shards, default_sharding, ..Settings::default() });
+            cluster.run(SETUP).unwrap_or_else(|error| panic!("{}", error.render(SETUP)));
+            assert_eq!(
+                run_script(&mut cluster, script),
+                expected,
+                "{shards} shards, by {label}:{script}"
+            );
         }
     }
 }
 
 #[test]
-fn nobody_sees_what_is_not_committed() {
-    everywhere(
+fn no_dirty_reads() {
+    assert_on_all_layouts(
         "1 begin
         1 update test set value = 11 where id = 1
         1 insert into test values (4, 40, 'd')
@@ -86,7 +91,7 @@ fn nobody_sees_what_is_not_committed() {
 
 #[test]
 fn a_snapshot_lasts_for_a_statement_or_for_a_transaction() {
-    let play = |level: &str| {
+    let script = |level: &str| {
         format!(
             "1 begin isolation level {level}
             1 select value from test where id = 1
@@ -100,19 +105,19 @@ fn a_snapshot_lasts_for_a_statement_or_for_a_transaction() {
             1 select sum(value) from test"
         )
     };
-    everywhere(
-        &play("read committed"),
+    assert_on_all_layouts(
+        &script("read committed"),
         &["ok", "10", "ok", "ok", "ok", "12", "12", "67", "ok", "67"],
     );
-    everywhere(
-        &play("repeatable read"),
+    assert_on_all_layouts(
+        &script("repeatable read"),
         &["ok", "10", "ok", "ok", "ok", "10", "10", "60", "ok", "67"],
     );
 }
 
 #[test]
-fn who_waits_looks_again_or_is_refused() {
-    let play = |level: &str| {
+fn blocked_update_rechecks_or_fails() {
+    let script = |level: &str| {
         format!(
             "1 begin isolation level {level}
             2 begin isolation level {level}
@@ -123,17 +128,17 @@ fn who_waits_looks_again_or_is_refused() {
             1 select id, value from test order by id"
         )
     };
-    everywhere(
-        &play("read committed"),
+    assert_on_all_layouts(
+        &script("read committed"),
         &["ok", "ok", "ok", "waits", "ok", "2: ok", "ok", "1 110, 2 200, 3 30"],
     );
-    let refused = "2: could not serialize access due to concurrent update";
-    everywhere(
-        &play("repeatable read"),
-        &["ok", "ok", "ok", "waits", "ok", refused, "ok", "1 11, 2 20, 3 30"],
+    let failure = "2: could not serialize access due to concurrent update";
+    assert_on_all_layouts(
+        &script("repeatable read"),
+        &["ok", "ok", "ok", "waits", "ok", failure, "ok", "1 11, 2 20, 3 30"],
     );
     // The row no longer matches, or was deleted.
-    everywhere(
+    assert_on_all_layouts(
         "1 begin
         2 begin
         1 update test set value = 99 where id = 1
@@ -147,8 +152,8 @@ fn who_waits_looks_again_or_is_refused() {
 }
 
 #[test]
-fn a_circle_of_waits_is_cut() {
-    everywhere(
+fn deadlock_is_detected() {
+    assert_on_all_layouts(
         "1 begin
         2 begin
         1 update test set value = 1 where id = 1
@@ -176,8 +181,8 @@ fn a_circle_of_waits_is_cut() {
 }
 
 #[test]
-fn savepoints_take_back_what_came_later() {
-    everywhere(
+fn rollback_to_savepoint() {
+    assert_on_all_layouts(
         "1 begin
         1 update test set value = 11 where id = 1
         1 savepoint s
@@ -212,8 +217,8 @@ fn savepoints_take_back_what_came_later() {
 }
 
 #[test]
-fn a_key_that_comes_twice_waits_for_the_first() {
-    everywhere(
+fn duplicate_key_waits_for_first_writer() {
+    assert_on_all_layouts(
         "1 begin
         1 insert into test values (4, 40, 'd')
         2 insert into test values (5, 50, 'd')
@@ -223,7 +228,7 @@ fn a_key_that_comes_twice_waits_for_the_first() {
         &["ok", "ok", "waits", "waits", "ok", "2: ok", "3: ok", "5"],
     );
     // A key is free only once its deletion commits.
-    everywhere(
+    assert_on_all_layouts(
         "1 begin
         1 delete from test where id = 1
         2 insert into test values (1, 50, 'e')
@@ -232,7 +237,7 @@ fn a_key_that_comes_twice_waits_for_the_first() {
         2 select value from test where id = 1",
         &["ok", "ok", "waits", "ok", "ok", "2: test has a row with id = 1 already", "51"],
     );
-    everywhere(
+    assert_on_all_layouts(
         "1 begin
         1 update test set value = 11 where id = 1
         2 insert into test values (1, 5, 'z') on conflict (id) do update set value = test.value + excluded.value
@@ -243,9 +248,9 @@ fn a_key_that_comes_twice_waits_for_the_first() {
 }
 
 #[test]
-fn a_queue_hands_each_row_to_one() {
+fn skip_locked_and_nowait() {
     let next = "select id from test where value < 100 order by id limit 1 for update";
-    everywhere(
+    assert_on_all_layouts(
         &format!(
             "1 begin
             2 begin
@@ -279,9 +284,9 @@ fn a_queue_hands_each_row_to_one() {
 }
 
 #[test]
-fn serializable_transactions_could_have_come_one_after_the_other() {
-    let refused = "could not serialize access due to read/write dependencies among transactions";
-    let play = |second: &str| {
+fn serializable_prevents_write_skew() {
+    let failure = "could not serialize access due to read/write dependencies among transactions";
+    let script = |second: &str| {
         format!(
             "1 begin isolation level serializable
             2 begin isolation level serializable
@@ -294,13 +299,13 @@ fn serializable_transactions_could_have_come_one_after_the_other() {
             1 select id, value from test order by id"
         )
     };
-    let wanted = ["ok", "ok", "30", "30", "ok", "ok", "ok", refused, "1 0, 2 20, 3 30"];
-    everywhere(&play("2"), &wanted);
+    let expected = ["ok", "ok", "30", "30", "ok", "ok", "ok", failure, "1 0, 2 20, 3 30"];
+    assert_on_all_layouts(&script("2"), &expected);
     // The other transaction does not read this row.
-    let wanted = ["ok", "ok", "30", "30", "ok", "ok", "ok", "ok", "1 0, 2 20, 3 0"];
-    everywhere(&play("3"), &wanted);
+    let expected = ["ok", "ok", "30", "30", "ok", "ok", "ok", "ok", "1 0, 2 20, 3 0"];
+    assert_on_all_layouts(&script("3"), &expected);
     // Predicate locks detect phantoms.
-    everywhere(
+    assert_on_all_layouts(
         "1 begin isolation level serializable
         2 begin isolation level serializable
         1 select count(*) from test where value % 3 = 0
@@ -309,13 +314,13 @@ fn serializable_transactions_could_have_come_one_after_the_other() {
         2 insert into test values (5, 42, 'e')
         1 commit
         2 commit",
-        &["ok", "ok", "1", "1", "ok", "ok", "ok", refused],
+        &["ok", "ok", "1", "1", "ok", "ok", "ok", failure],
     );
 }
 
 #[test]
-fn what_cannot_be_done_is_refused() {
-    everywhere(
+fn transaction_block_restrictions() {
+    assert_on_all_layouts(
         "1 savepoint s
         1 begin read only
         1 select value from test where id = 1 for share

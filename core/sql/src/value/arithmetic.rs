@@ -1,80 +1,88 @@
 //! Operators on values.
 
-use super::cast::{number_of, real_text};
+use super::cast::{coerce_to_number, format_real};
 use super::time;
 use super::{Decimal, Value};
 use crate::dialect::Dialect;
-use crate::operator::Infix;
-use crate::problem::{Outcome, Problem};
+use crate::error::{SqlError, SqlResult};
+use crate::operator::BinaryOp;
 use alloc::format;
 use alloc::string::String;
 
 /// A NULL operand yields NULL.
-pub fn operate(infix: Infix, one: &Value, other: &Value, dialect: Dialect) -> Outcome<Value> {
-    if one.is_null() || other.is_null() {
+pub fn binary_op(
+    infix: BinaryOp,
+    left: &Value,
+    right: &Value,
+    dialect: Dialect,
+) -> SqlResult<Value> {
+    if left.is_null() || right.is_null() {
         return Ok(Value::Null);
     }
     match infix {
-        Infix::Compare(comparison) => {
-            let holds = comparison.holds(one.cmp(other));
+        BinaryOp::Compare(comparison) => {
+            let holds = comparison.holds(left.cmp(right));
             Ok(if dialect.is_sqlite() {
                 Value::Integer(holds.into())
             } else {
                 Value::Boolean(holds)
             })
         }
-        Infix::Concat => {
-            if !dialect.is_sqlite() && [one, other].iter().any(|it| matches!(it, Value::Bytes(_))) {
+        BinaryOp::Concat => {
+            if !dialect.is_sqlite() && [left, right].iter().any(|it| matches!(it, Value::Bytes(_)))
+            {
                 let bytes = |it| super::cast(it, super::Type::Bytes, dialect);
-                if let (Value::Bytes(one), Value::Bytes(other)) = (bytes(one)?, bytes(other)?) {
-                    return Ok(Value::Bytes([&*one, &*other].concat().into()));
+                if let (Value::Bytes(left), Value::Bytes(right)) = (bytes(left)?, bytes(right)?) {
+                    return Ok(Value::Bytes([&*left, &*right].concat().into()));
                 }
             }
             let mut text = String::new();
-            for value in [one, other] {
+            for value in [left, right] {
                 match value {
                     Value::Text(part) => text += part,
                     Value::Boolean(truth) => text += if *truth { "true" } else { "false" },
-                    value => text += &value.shown(dialect),
+                    value => text += &value.to_text(dialect),
                 }
             }
             Ok(Value::Text(text.into()))
         }
-        Infix::BitAnd | Infix::BitOr | Infix::ShiftLeft | Infix::ShiftRight => {
-            let (one, other) = (whole(infix, one, dialect)?, whole(infix, other, dialect)?);
-            Ok(Value::Integer(bits(infix, one, other)))
+        BinaryOp::BitAnd | BinaryOp::BitOr | BinaryOp::ShiftLeft | BinaryOp::ShiftRight => {
+            let (left, right) =
+                (integer_operand(infix, left, dialect)?, integer_operand(infix, right, dialect)?);
+            Ok(Value::Integer(bitwise_op(infix, left, right)))
         }
-        _ if one.is_time() || other.is_time() => time::operate(infix, one, other),
+        _ if left.is_temporal() || right.is_temporal() => time::binary_op(infix, left, right),
         _ => {
-            let (one, other) = (number(infix, one, dialect)?, number(infix, other, dialect)?);
-            match (&one, &other) {
-                (Value::Integer(one), Value::Integer(other)) => {
-                    integers(infix, *one, *other, dialect)
+            let (left, right) =
+                (numeric_operand(infix, left, dialect)?, numeric_operand(infix, right, dialect)?);
+            match (&left, &right) {
+                (Value::Integer(left), Value::Integer(right)) => {
+                    integer_op(infix, *left, *right, dialect)
                 }
-                (Value::Numeric(one), Value::Numeric(other)) => decimals(infix, one, other),
-                (Value::Numeric(one), Value::Integer(other)) => {
-                    decimals(infix, one, &Decimal::from(*other))
+                (Value::Numeric(left), Value::Numeric(right)) => decimal_op(infix, left, right),
+                (Value::Numeric(left), Value::Integer(right)) => {
+                    decimal_op(infix, left, &Decimal::from(*right))
                 }
-                (Value::Integer(one), Value::Numeric(other)) => {
-                    decimals(infix, &Decimal::from(*one), other)
+                (Value::Integer(left), Value::Numeric(right)) => {
+                    decimal_op(infix, &Decimal::from(*left), right)
                 }
-                _ => reals(infix, as_real(&one), as_real(&other), dialect),
+                _ => float_op(infix, as_real(&left), as_real(&right), dialect),
             }
         }
     }
 }
 
-pub fn negate(value: &Value, dialect: Dialect) -> Outcome<Value> {
+pub fn negate(value: &Value, dialect: Dialect) -> SqlResult<Value> {
     match value {
         Value::Null => Ok(Value::Null),
         // SQLite subtracts from 0, which never gives -0.
         Value::Real(number) if !dialect.is_sqlite() => Ok(Value::Real(-number)),
         Value::Numeric(number) => Ok(Value::Numeric(number.negated())),
-        Value::Interval(span) => {
-            let turned = span.turned().map(Value::Interval);
-            turned.ok_or_else(|| Problem::new("this span of time is out of range"))
+        Value::Interval(interval) => {
+            let negated = interval.checked_neg().map(Value::Interval);
+            negated.ok_or_else(|| SqlError::new("this span of time is out of range"))
         }
-        value => operate(Infix::Subtract, &Value::Integer(0), value, dialect),
+        value => binary_op(BinaryOp::Subtract, &Value::Integer(0), value, dialect),
     }
 }
 
@@ -83,101 +91,101 @@ pub(super) fn as_real(value: &Value) -> f64 {
     match value {
         Value::Integer(number) => *number as f64,
         Value::Real(number) => *number,
-        Value::Numeric(number) => number.real(),
+        Value::Numeric(number) => number.to_f64(),
         _ => 0.0,
     }
 }
 
-fn number(infix: Infix, value: &Value, dialect: Dialect) -> Outcome<Value> {
+fn numeric_operand(infix: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<Value> {
     match value {
         Value::Integer(_) | Value::Real(_) | Value::Numeric(_) => Ok(value.clone()),
-        value if dialect.is_sqlite() => Ok(number_of(value)),
+        value if dialect.is_sqlite() => Ok(coerce_to_number(value)),
         Value::Text(text) => {
-            let message = format!("{} takes numbers, not the text '{text}'", infix.sign());
-            Err(Problem::new(message).hint("a cast makes a number of a text: CAST(x AS INTEGER)"))
+            let message = format!("{} takes numbers, not the text '{text}'", infix.symbol());
+            Err(SqlError::new(message).hint("a cast makes a number of a text: CAST(x AS INTEGER)"))
         }
-        _ => Err(Problem::new(format!("{} takes numbers, not true or false", infix.sign()))),
+        _ => Err(SqlError::new(format!("{} takes numbers, not true or false", infix.symbol()))),
     }
 }
 
-fn whole(infix: Infix, value: &Value, dialect: Dialect) -> Outcome<i64> {
-    match number(infix, value, dialect)? {
+fn integer_operand(infix: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<i64> {
+    match numeric_operand(infix, value, dialect)? {
         Value::Integer(number) => Ok(number),
         Value::Real(number) if dialect.is_sqlite() => Ok(number as i64),
         value => {
             let message =
-                format!("{} takes whole numbers, not {}", infix.sign(), value.shown(dialect));
-            Err(Problem::new(message))
+                format!("{} takes whole numbers, not {}", infix.symbol(), value.to_text(dialect));
+            Err(SqlError::new(message))
         }
     }
 }
 
-fn bits(infix: Infix, one: i64, other: i64) -> i64 {
+fn bitwise_op(infix: BinaryOp, left: i64, right: i64) -> i64 {
     // A shift by a negative number goes the other way, as in SQLite.
-    let left = (infix == Infix::ShiftLeft) == (other >= 0);
-    let by = u32::try_from(other.unsigned_abs()).unwrap_or(u32::MAX);
+    let shifts_left = (infix == BinaryOp::ShiftLeft) == (right >= 0);
+    let by = u32::try_from(right.unsigned_abs()).unwrap_or(u32::MAX);
     match infix {
-        Infix::BitAnd => one & other,
-        Infix::BitOr => one | other,
-        _ if left => one.checked_shl(by).unwrap_or(0),
-        _ => one.checked_shr(by).unwrap_or(if one < 0 { -1 } else { 0 }),
+        BinaryOp::BitAnd => left & right,
+        BinaryOp::BitOr => left | right,
+        _ if shifts_left => left.checked_shl(by).unwrap_or(0),
+        _ => left.checked_shr(by).unwrap_or(if left < 0 { -1 } else { 0 }),
     }
 }
 
-fn integers(infix: Infix, one: i64, other: i64, dialect: Dialect) -> Outcome<Value> {
-    if other == 0 && matches!(infix, Infix::Divide | Infix::Modulo) {
-        return by_zero(dialect);
+fn integer_op(infix: BinaryOp, left: i64, right: i64, dialect: Dialect) -> SqlResult<Value> {
+    if right == 0 && matches!(infix, BinaryOp::Divide | BinaryOp::Modulo) {
+        return division_by_zero(dialect);
     }
     let result = match infix {
-        Infix::Add => one.checked_add(other),
-        Infix::Subtract => one.checked_sub(other),
-        Infix::Multiply => one.checked_mul(other),
-        Infix::Divide => one.checked_div(other),
+        BinaryOp::Add => left.checked_add(right),
+        BinaryOp::Subtract => left.checked_sub(right),
+        BinaryOp::Multiply => left.checked_mul(right),
+        BinaryOp::Divide => left.checked_div(right),
         // `i64::MIN % -1` overflows, but its remainder is 0.
-        _ => Some(one.checked_rem(other).unwrap_or(0)),
+        _ => Some(left.checked_rem(right).unwrap_or(0)),
     };
     match result {
         Some(result) => Ok(Value::Integer(result)),
-        None if dialect.is_sqlite() => reals(infix, one as f64, other as f64, dialect),
-        None => Err(Problem::new(format!("{one} {} {other} is out of range", infix.sign()))),
+        None if dialect.is_sqlite() => float_op(infix, left as f64, right as f64, dialect),
+        None => Err(SqlError::new(format!("{left} {} {right} is out of range", infix.symbol()))),
     }
 }
 
-fn decimals(infix: Infix, one: &Decimal, other: &Decimal) -> Outcome<Value> {
-    if other.is_zero() && matches!(infix, Infix::Divide | Infix::Modulo) {
-        return Err(Problem::new("division by zero"));
+fn decimal_op(infix: BinaryOp, left: &Decimal, right: &Decimal) -> SqlResult<Value> {
+    if right.is_zero() && matches!(infix, BinaryOp::Divide | BinaryOp::Modulo) {
+        return Err(SqlError::new("division by zero"));
     }
-    Decimal::operate(infix, one, other).map(Value::Numeric)
+    Decimal::binary_op(infix, left, right).map(Value::Numeric)
 }
 
-fn reals(infix: Infix, one: f64, other: f64, dialect: Dialect) -> Outcome<Value> {
-    if other == 0.0 && matches!(infix, Infix::Divide | Infix::Modulo) {
-        return if one.is_nan() { Ok(Value::Real(one)) } else { by_zero(dialect) };
+fn float_op(infix: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResult<Value> {
+    if right == 0.0 && matches!(infix, BinaryOp::Divide | BinaryOp::Modulo) {
+        return if left.is_nan() { Ok(Value::Real(left)) } else { division_by_zero(dialect) };
     }
     let result = match infix {
-        Infix::Add => one + other,
-        Infix::Subtract => one - other,
-        Infix::Multiply => one * other,
-        Infix::Divide => one / other,
+        BinaryOp::Add => left + right,
+        BinaryOp::Subtract => left - right,
+        BinaryOp::Multiply => left * right,
+        BinaryOp::Divide => left / right,
         // SQLite truncates both operands to integers.
-        _ if dialect.is_sqlite() => match (one as i64, other as i64) {
+        _ if dialect.is_sqlite() => match (left as i64, right as i64) {
             (_, 0) => return Ok(Value::Null),
-            (one, other) => one.checked_rem(other).unwrap_or(0) as f64,
+            (left, right) => left.checked_rem(right).unwrap_or(0) as f64,
         },
-        _ => one % other,
+        _ => left % right,
     };
     if result.is_nan() && dialect.is_sqlite() {
         return Ok(Value::Null);
     }
-    let is_small = matches!(infix, Infix::Multiply | Infix::Divide) && result == 0.0;
-    let is_lost = result.is_infinite() || is_small && one != 0.0 && other != 0.0;
-    if is_lost && one.is_finite() && other.is_finite() && !dialect.is_sqlite() {
-        let (one, other) = (real_text(one, dialect), real_text(other, dialect));
-        return Err(Problem::new(format!("{one} {} {other} is out of range", infix.sign())));
+    let is_small = matches!(infix, BinaryOp::Multiply | BinaryOp::Divide) && result == 0.0;
+    let is_out_of_range = result.is_infinite() || is_small && left != 0.0 && right != 0.0;
+    if is_out_of_range && left.is_finite() && right.is_finite() && !dialect.is_sqlite() {
+        let (left, right) = (format_real(left, dialect), format_real(right, dialect));
+        return Err(SqlError::new(format!("{left} {} {right} is out of range", infix.symbol())));
     }
     Ok(Value::Real(result))
 }
 
-fn by_zero(dialect: Dialect) -> Outcome<Value> {
-    if dialect.is_sqlite() { Ok(Value::Null) } else { Err(Problem::new("division by zero")) }
+fn division_by_zero(dialect: Dialect) -> SqlResult<Value> {
+    if dialect.is_sqlite() { Ok(Value::Null) } else { Err(SqlError::new("division by zero")) }
 }

@@ -6,10 +6,10 @@ use core::ops::Range;
 use jiff::civil::Date;
 use jiff::{SignedDuration, Span};
 
-pub(super) const DAY: i64 = 86_400_000_000;
-pub(super) const SECOND: i64 = 1_000_000;
+pub(super) const MICROS_PER_DAY: i64 = 86_400_000_000;
+pub(super) const MICROS_PER_SECOND: i64 = 1_000_000;
 /// The days between 1970 and 2000.
-pub(super) const EPOCH: i64 = 10_957;
+pub(super) const UNIX_EPOCH_OFFSET_DAYS: i64 = 10_957;
 
 /// Day zero, as in PostgreSQL.
 const DAY_ZERO: Date = jiff::civil::date(2000, 1, 1);
@@ -48,25 +48,25 @@ pub(super) fn add_months(day: i32, months: i32) -> Option<i32> {
 
 /// Whether a timestamp lies in the years 1 to 9999.
 #[must_use]
-pub(super) fn is_known(moment: i64) -> bool {
-    DAYS.contains(&moment.div_euclid(DAY))
+pub(super) fn is_in_range(timestamp: i64) -> bool {
+    DAYS.contains(&timestamp.div_euclid(MICROS_PER_DAY))
 }
 
 #[must_use]
-pub(super) fn date_text(day: i32) -> String {
+pub(super) fn format_date(day: i32) -> String {
     let (year, month, day) = date_of(day);
     format!("{year:04}-{month:02}-{day:02}")
 }
 
 #[must_use]
-pub(super) fn moment_text(moment: i64) -> String {
-    let day = i32::try_from(moment.div_euclid(DAY)).unwrap_or(i32::MAX);
-    format!("{} {}", date_text(day), clock_text(moment.rem_euclid(DAY)))
+pub(super) fn format_timestamp(timestamp: i64) -> String {
+    let day = i32::try_from(timestamp.div_euclid(MICROS_PER_DAY)).unwrap_or(i32::MAX);
+    format!("{} {}", format_date(day), format_time(timestamp.rem_euclid(MICROS_PER_DAY)))
 }
 
 #[must_use]
-pub(super) fn clock_text(micros: i64) -> String {
-    let (seconds, rest) = (micros / SECOND, micros % SECOND);
+pub(super) fn format_time(micros: i64) -> String {
+    let (seconds, rest) = (micros / MICROS_PER_SECOND, micros % MICROS_PER_SECOND);
     let (hours, minutes, seconds) = (seconds / 3_600, seconds / 60 % 60, seconds % 60);
     let text = format!("{hours:02}:{minutes:02}:{seconds:02}");
     if rest == 0 { text } else { text + format!(".{rest:06}").trim_end_matches('0') }
@@ -74,18 +74,18 @@ pub(super) fn clock_text(micros: i64) -> String {
 
 /// As in PostgreSQL, a type without a time zone ignores the offset.
 #[must_use]
-pub(super) fn moment(text: &str, is_zoned: bool) -> Option<i64> {
-    let (day, clock, offset) = day_and_clock(text)?;
-    Some(i64::from(day) * DAY + clock - if is_zoned { offset } else { 0 })
-        .filter(|it| is_known(*it))
+pub(super) fn parse_timestamp(text: &str, is_zoned: bool) -> Option<i64> {
+    let (day, clock, offset) = parse_date_time(text)?;
+    Some(i64::from(day) * MICROS_PER_DAY + clock - if is_zoned { offset } else { 0 })
+        .filter(|it| is_in_range(*it))
 }
 
 /// Returns the day number, and the time of day and UTC offset in microseconds.
 #[must_use]
-pub(super) fn day_and_clock(text: &str) -> Option<(i32, i64, i64)> {
+pub(super) fn parse_date_time(text: &str) -> Option<(i32, i64, i64)> {
     let text = text.trim();
     let (date, time) = match text.find([' ', 'T']) {
-        Some(at) => (&text[..at], text[at + 1..].trim()),
+        Some(pos) => (&text[..pos], text[pos + 1..].trim()),
         None => (text, ""),
     };
     let number = |text: &str| -> Option<i64> {
@@ -104,32 +104,35 @@ pub(super) fn day_and_clock(text: &str) -> Option<(i32, i64, i64)> {
     let day = day_of(number(year)?, number(month)?, number(day)?)?;
     let (time, zone) =
         time.split_at(time.bytes().take_while(|it| b"0123456789:.".contains(it)).count());
-    let time = if time.is_empty() { 0 } else { clock(time).filter(|it| *it <= DAY)? };
-    Some((day, time, offset(zone.trim())?))
+    let time =
+        if time.is_empty() { 0 } else { parse_time(time).filter(|it| *it <= MICROS_PER_DAY)? };
+    Some((day, time, parse_offset(zone.trim())?))
 }
 
 /// An offset from UTC in microseconds: `Z`, `+02`, `-0330` or `+05:45`.
-fn offset(zone: &str) -> Option<i64> {
+fn parse_offset(zone: &str) -> Option<i64> {
     if ["", "z", "utc", "gmt"].iter().any(|it| zone.eq_ignore_ascii_case(it)) {
         return Some(0);
     }
     let digits = zone.strip_prefix('+').or(zone.strip_prefix('-'))?;
     let size = match digits.len() {
-        _ if digits.contains(':') => clock(digits),
-        0..3 => clock(&format!("{digits}:00")),
-        length => clock(&format!("{}:{}", digits.get(..length - 2)?, digits.get(length - 2..)?)),
+        _ if digits.contains(':') => parse_time(digits),
+        0..3 => parse_time(&format!("{digits}:00")),
+        length => {
+            parse_time(&format!("{}:{}", digits.get(..length - 2)?, digits.get(length - 2..)?))
+        }
     };
-    size.filter(|it| *it < 16 * 3_600 * SECOND)
+    size.filter(|it| *it < 16 * 3_600 * MICROS_PER_SECOND)
         .map(|it| if zone.starts_with('-') { -it } else { it })
 }
 
 /// Parses `HH:MM` with optional seconds into microseconds.
 #[must_use]
-pub(super) fn clock(text: &str) -> Option<i64> {
+pub(super) fn parse_time(text: &str) -> Option<i64> {
     let mut parts = text.split(':');
     let (hours, minutes) = (parts.next()?, parts.next()?);
     let (seconds, rest) = (parts.next().unwrap_or("0"), parts.next());
-    let (whole, part) = seconds.split_once('.').unwrap_or((seconds, ""));
+    let (whole, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
     let number = |text: &str| -> Option<i64> {
         let is_number = (1..=9).contains(&text.len()) && text.bytes().all(|it| it.is_ascii_digit());
         if is_number { text.parse().ok() } else { None }
@@ -138,18 +141,18 @@ pub(super) fn clock(text: &str) -> Option<i64> {
     if rest.is_some() || minutes > 59 || whole > 60 {
         return None;
     }
-    Some((hours * 3_600 + minutes * 60 + whole) * SECOND + millionths(part)?)
+    Some((hours * 3_600 + minutes * 60 + whole) * MICROS_PER_SECOND + parse_fraction(fraction)?)
 }
 
 /// Parses fractional digits, rounded to millionths.
 #[must_use]
-pub(super) fn millionths(digits: &str) -> Option<i64> {
+pub(super) fn parse_fraction(digits: &str) -> Option<i64> {
     if !digits.bytes().all(|it| it.is_ascii_digit()) {
         return None;
     }
     let mut all = 0;
-    for at in 0..7 {
-        all = all * 10 + digits.as_bytes().get(at).map_or(0, |it| i64::from(it - b'0'));
+    for pos in 0..7 {
+        all = all * 10 + digits.as_bytes().get(pos).map_or(0, |it| i64::from(it - b'0'));
     }
     Some((all + 5) / 10)
 }

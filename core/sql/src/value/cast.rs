@@ -1,16 +1,16 @@
 //! Casts and coercions.
 
-use super::calendar::{self, DAY};
+use super::calendar::{self, MICROS_PER_DAY};
 use super::{Decimal, Interval, Type, Value};
 use crate::dialect::Dialect;
-use crate::problem::{Outcome, Problem};
+use crate::error::{SqlError, SqlResult};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-const WRITTEN: &str = "write it as 2024-01-31 or 2024-01-31 12:30:00";
+const DATE_FORMAT_HINT: &str = "write it as 2024-01-31 or 2024-01-31 12:30:00";
 
-pub fn cast(value: &Value, to: Type, dialect: Dialect) -> Outcome<Value> {
+pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
     if value.is_null() {
         return Ok(Value::Null);
     }
@@ -19,11 +19,11 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> Outcome<Value> {
         Type::Text => Ok(match value {
             Value::Text(_) => value.clone(),
             Value::Boolean(truth) => Value::text(if *truth { "true" } else { "false" }),
-            value => Value::Text(value.shown(dialect).into()),
+            value => Value::Text(value.to_text(dialect).into()),
         }),
         Type::Uuid => match value {
-            Value::Text(text) => uuid(text).ok_or_else(|| no_such(value, to, dialect)),
-            _ => Err(no_such(value, to, dialect)),
+            Value::Text(text) => parse_uuid(text).ok_or_else(|| invalid_cast(value, to, dialect)),
+            _ => Err(invalid_cast(value, to, dialect)),
         },
         Type::Boolean => match value {
             Value::Boolean(_) => Ok(value.clone()),
@@ -31,113 +31,121 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> Outcome<Value> {
             Value::Text(text) => match text.trim().to_ascii_lowercase().as_str() {
                 "t" | "true" | "yes" | "y" | "on" | "1" => Ok(Value::Boolean(true)),
                 "f" | "false" | "no" | "n" | "off" | "0" => Ok(Value::Boolean(false)),
-                _ => Err(no_such(value, to, dialect)),
+                _ => Err(invalid_cast(value, to, dialect)),
             },
-            _ => Err(no_such(value, to, dialect)),
+            _ => Err(invalid_cast(value, to, dialect)),
         },
-        Type::SmallInt | Type::Integer | Type::BigInt => whole(value, to, dialect),
+        Type::SmallInt | Type::Integer | Type::BigInt => cast_to_integer(value, to, dialect),
         Type::Real => match value {
             Value::Real(_) => Ok(value.clone()),
             Value::Integer(number) => Ok(Value::Real(*number as f64)),
-            Value::Numeric(number) => match number.real() {
+            Value::Numeric(number) => match number.to_f64() {
                 real if real.is_finite() => Ok(Value::Real(real)),
-                _ => Err(Problem::new(format!("{number} is out of range for {}", to.word()))),
+                _ => Err(SqlError::new(format!("{number} is out of range for {}", to.name()))),
             },
             value if dialect.is_sqlite() => {
-                Ok(Value::Real(super::arithmetic::as_real(&number_of(value))))
+                Ok(Value::Real(super::arithmetic::as_real(&coerce_to_number(value))))
             }
             Value::Text(text) => {
-                real_of(text).map(Value::Real).ok_or_else(|| no_such(value, to, dialect))
+                parse_real(text).map(Value::Real).ok_or_else(|| invalid_cast(value, to, dialect))
             }
-            _ => Err(no_such(value, to, dialect)),
+            _ => Err(invalid_cast(value, to, dialect)),
         },
         Type::Bytes => match value {
             Value::Bytes(_) => Ok(value.clone()),
             Value::Text(text) => {
-                let bytes =
-                    text.strip_prefix("\\x").map_or_else(|| Some(text.as_bytes().into()), bytes_of);
-                bytes.map(|it| Value::Bytes(it.into())).ok_or_else(|| no_such(value, to, dialect))
+                let bytes = text
+                    .strip_prefix("\\x")
+                    .map_or_else(|| Some(text.as_bytes().into()), decode_hex);
+                bytes
+                    .map(|it| Value::Bytes(it.into()))
+                    .ok_or_else(|| invalid_cast(value, to, dialect))
             }
-            _ => Err(no_such(value, to, dialect)),
+            _ => Err(invalid_cast(value, to, dialect)),
         },
         Type::Date => match value {
             Value::Date(_) => Ok(value.clone()),
-            Value::Timestamp(moment) | Value::Zoned(moment) => {
-                Ok(Value::Date(moment.div_euclid(DAY) as i32))
+            Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => {
+                Ok(Value::Date(timestamp.div_euclid(MICROS_PER_DAY) as i32))
             }
-            Value::Text(text) => calendar::day_and_clock(text)
+            Value::Text(text) => calendar::parse_date_time(text)
                 .map(|(day, ..)| Value::Date(day))
-                .ok_or_else(|| no_such(value, to, dialect).hint(WRITTEN)),
-            _ => Err(no_such(value, to, dialect)),
+                .ok_or_else(|| invalid_cast(value, to, dialect).hint(DATE_FORMAT_HINT)),
+            _ => Err(invalid_cast(value, to, dialect)),
         },
-        Type::Timestamp | Type::Zoned => {
-            let moment = match value {
-                Value::Timestamp(moment) | Value::Zoned(moment) => *moment,
-                Value::Date(day) => i64::from(*day) * DAY,
-                Value::Text(text) => calendar::moment(text, to == Type::Zoned)
-                    .ok_or_else(|| no_such(value, to, dialect).hint(WRITTEN))?,
-                _ => return Err(no_such(value, to, dialect)),
+        Type::Timestamp | Type::TimestampTz => {
+            let timestamp = match value {
+                Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => *timestamp,
+                Value::Date(day) => i64::from(*day) * MICROS_PER_DAY,
+                Value::Text(text) => calendar::parse_timestamp(text, to == Type::TimestampTz)
+                    .ok_or_else(|| invalid_cast(value, to, dialect).hint(DATE_FORMAT_HINT))?,
+                _ => return Err(invalid_cast(value, to, dialect)),
             };
-            Ok(if to == Type::Zoned { Value::Zoned(moment) } else { Value::Timestamp(moment) })
+            Ok(if to == Type::TimestampTz {
+                Value::TimestampTz(timestamp)
+            } else {
+                Value::Timestamp(timestamp)
+            })
         }
         Type::Interval => match value {
             Value::Interval(_) => Ok(value.clone()),
-            Value::Text(text) => Interval::read(text).map(Value::Interval).ok_or_else(|| {
-                no_such(value, to, dialect).hint("write it as '1 year 2 months 3 days 04:05:06'")
+            Value::Text(text) => Interval::parse(text).map(Value::Interval).ok_or_else(|| {
+                invalid_cast(value, to, dialect)
+                    .hint("write it as '1 year 2 months 3 days 04:05:06'")
             }),
-            _ => Err(no_such(value, to, dialect)),
+            _ => Err(invalid_cast(value, to, dialect)),
         },
         Type::Decimal(size) => {
             let number = match value {
                 Value::Numeric(number) => Some(number.clone()),
                 Value::Integer(number) => Some(Decimal::from(*number)),
-                Value::Real(number) => Decimal::of_real(*number),
-                Value::Text(text) => Decimal::read(text)?,
+                Value::Real(number) => Decimal::from_f64(*number),
+                Value::Text(text) => Decimal::parse(text)?,
                 _ => None,
             };
-            let number = number.ok_or_else(|| no_such(value, to, dialect))?;
+            let number = number.ok_or_else(|| invalid_cast(value, to, dialect))?;
             Ok(Value::Numeric(match size {
-                Some((precision, scale)) => number.fitted(precision, scale)?,
+                Some((precision, scale)) => number.fit_precision(precision, scale)?,
                 None => number,
             }))
         }
-        Type::Numeric => Ok(match number_of(value) {
-            Value::Real(number) => whole_if_exact(number),
+        Type::Numeric => Ok(match coerce_to_number(value) {
+            Value::Real(number) => integer_if_exact(number),
             number => number,
         }),
     }
 }
 
 /// A UUID in its canonical form. As in PostgreSQL, it may have braces, and a hyphen after any four digits.
-fn uuid(text: &str) -> Option<Value> {
+fn parse_uuid(text: &str) -> Option<Value> {
     let text = text.strip_prefix('{').and_then(|it| it.strip_suffix('}')).unwrap_or(text);
     let mut digits = text.replace('-', "").to_ascii_lowercase();
     let is_grouped = text.split('-').all(|it| !it.is_empty() && it.len() % 4 == 0);
     if !is_grouped || digits.len() != 32 || !digits.bytes().all(|it| it.is_ascii_hexdigit()) {
         return None;
     }
-    [20, 16, 12, 8].into_iter().for_each(|at| digits.insert(at, '-'));
+    [20, 16, 12, 8].into_iter().for_each(|pos| digits.insert(pos, '-'));
     Some(Value::text(&digits))
 }
 
 #[must_use]
-pub fn bytes_of(digits: &str) -> Option<Vec<u8>> {
+pub fn decode_hex(digits: &str) -> Option<Vec<u8>> {
     if digits.len() % 2 == 1 || !digits.is_ascii() {
         return None;
     }
-    let byte = |at: usize| u8::from_str_radix(&digits[at..at + 2], 16).ok();
+    let byte = |pos: usize| u8::from_str_radix(&digits[pos..pos + 2], 16).ok();
     (0..digits.len()).step_by(2).map(byte).collect()
 }
 
-fn no_such(value: &Value, to: Type, dialect: Dialect) -> Problem {
-    Problem::new(format!("'{}' is no {}", value.shown(dialect), to.word()))
+fn invalid_cast(value: &Value, to: Type, dialect: Dialect) -> SqlError {
+    SqlError::new(format!("'{}' is no {}", value.to_text(dialect), to.name()))
 }
 
-fn whole(value: &Value, to: Type, dialect: Dialect) -> Outcome<Value> {
+fn cast_to_integer(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
     let number = match value {
         Value::Integer(number) => *number,
         Value::Boolean(truth) => i64::from(*truth),
-        value if dialect.is_sqlite() => match number_of(value) {
+        value if dialect.is_sqlite() => match coerce_to_number(value) {
             Value::Real(number) => number as i64,
             Value::Integer(number) => number,
             _ => 0,
@@ -145,19 +153,19 @@ fn whole(value: &Value, to: Type, dialect: Dialect) -> Outcome<Value> {
         Value::Real(number) => {
             let rounded = round_even(*number);
             if !(-9.3e18..=9.2e18).contains(&rounded) {
-                return Err(Problem::new(format!("{number} is out of range for {}", to.word())));
+                return Err(SqlError::new(format!("{number} is out of range for {}", to.name())));
             }
             rounded as i64
         }
         Value::Numeric(number) => number
-            .whole()
-            .ok_or_else(|| Problem::new(format!("{number} is out of range for {}", to.word())))?,
-        Value::Text(text) => text.trim().parse().map_err(|_| no_such(value, to, dialect))?,
+            .round_to_i64()
+            .ok_or_else(|| SqlError::new(format!("{number} is out of range for {}", to.name())))?,
+        Value::Text(text) => text.trim().parse().map_err(|_| invalid_cast(value, to, dialect))?,
         Value::Null => return Ok(Value::Null),
-        _ => return Err(no_such(value, to, dialect)),
+        _ => return Err(invalid_cast(value, to, dialect)),
     };
     if !dialect.is_sqlite() && !fits(number, to) {
-        return Err(Problem::new(format!("{number} is out of range for {}", to.word())));
+        return Err(SqlError::new(format!("{number} is out of range for {}", to.name())));
     }
     Ok(Value::Integer(number))
 }
@@ -170,10 +178,10 @@ fn fits(number: i64, kind: Type) -> bool {
     }
 }
 
-pub fn fitted(value: Value, kind: Type) -> Outcome<Value> {
+pub fn check_integer_range(value: Value, kind: Type) -> SqlResult<Value> {
     match value {
         Value::Integer(number) if !fits(number, kind) => {
-            Err(Problem::new(format!("{} out of range", kind.word()))
+            Err(SqlError::new(format!("{} out of range", kind.name()))
                 .hint("a cast of one side makes it longer: x::bigint"))
         }
         value => Ok(value),
@@ -181,27 +189,31 @@ pub fn fitted(value: Value, kind: Type) -> Outcome<Value> {
 }
 
 /// Rejects overflow and underflow.
-fn real_of(text: &str) -> Option<f64> {
+fn parse_real(text: &str) -> Option<f64> {
     let text = text.trim();
     let number: f64 = text.parse().ok()?;
-    let is_written = text.contains(|it: char| it.is_ascii_digit());
+    let has_digits = text.contains(|it: char| it.is_ascii_digit());
     let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
-    let is_lost = number == 0.0 && mantissa.contains(|it| matches!(it, '1'..='9'));
-    let is_far = number.is_infinite() && is_written;
-    (!is_lost && !is_far).then_some(number)
+    let underflows = number == 0.0 && mantissa.contains(|it| matches!(it, '1'..='9'));
+    let overflows = number.is_infinite() && has_digits;
+    (!underflows && !overflows).then_some(number)
 }
 
 /// Rounds half to even, as PostgreSQL does.
 pub(super) fn round_even(number: f64) -> f64 {
     // Doubles of this magnitude have no fraction.
-    const WHOLE: f64 = 4_503_599_627_370_496.0;
-    if number.abs() >= WHOLE {
+    const TWO_POW_52: f64 = 4_503_599_627_370_496.0;
+    if number.abs() >= TWO_POW_52 {
         return number;
     }
-    if number < 0.0 { (number - WHOLE) + WHOLE } else { (number + WHOLE) - WHOLE }
+    if number < 0.0 {
+        (number - TWO_POW_52) + TWO_POW_52
+    } else {
+        (number + TWO_POW_52) - TWO_POW_52
+    }
 }
 
-fn whole_if_exact(number: f64) -> Value {
+fn integer_if_exact(number: f64) -> Value {
     let whole = number as i64;
     if whole as f64 == number && number.abs() < 9.2e18 {
         Value::Integer(whole)
@@ -212,35 +224,37 @@ fn whole_if_exact(number: f64) -> Value {
 
 /// SQLite's coercion: the numeric prefix of a string, or 0.
 #[must_use]
-pub fn number_of(value: &Value) -> Value {
+pub fn coerce_to_number(value: &Value) -> Value {
     match value {
         Value::Text(text) => {
             let text = text.trim_start();
-            let length = number_length(text);
+            let length = numeric_prefix_len(text);
             parse_number(&text[..length]).unwrap_or(Value::Integer(0))
         }
         Value::Boolean(truth) => Value::Integer((*truth).into()),
-        Value::Bytes(bytes) => number_of(&Value::Text(String::from_utf8_lossy(bytes).into())),
+        Value::Bytes(bytes) => {
+            coerce_to_number(&Value::Text(String::from_utf8_lossy(bytes).into()))
+        }
         value => value.clone(),
     }
 }
 
 /// SQLite's NUMERIC affinity: converts a string only if all of it is a number.
 #[must_use]
-pub fn prefer_number(value: &Value) -> Value {
+pub fn apply_numeric_affinity(value: &Value) -> Value {
     let Value::Text(text) = value else { return value.clone() };
     let text = text.trim();
-    if text.is_empty() || number_length(text) != text.len() {
+    if text.is_empty() || numeric_prefix_len(text) != text.len() {
         return value.clone();
     }
     match parse_number(text) {
-        Some(Value::Real(number)) => whole_if_exact(number),
+        Some(Value::Real(number)) => integer_if_exact(number),
         Some(number) => number,
         None => value.clone(),
     }
 }
 
-fn number_length(text: &str) -> usize {
+fn numeric_prefix_len(text: &str) -> usize {
     let bytes = text.as_bytes();
     let digits = |from: usize| bytes[from..].iter().take_while(|it| it.is_ascii_digit()).count();
     let sign = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));
@@ -258,9 +272,9 @@ fn number_length(text: &str) -> usize {
     }
     if matches!(bytes.get(end), Some(b'e' | b'E')) {
         let sign = usize::from(matches!(bytes.get(end + 1), Some(b'+' | b'-')));
-        let power = digits((end + 1 + sign).min(bytes.len()));
-        if power > 0 {
-            end += 1 + sign + power;
+        let exponent = digits((end + 1 + sign).min(bytes.len()));
+        if exponent > 0 {
+            end += 1 + sign + exponent;
         }
     }
     end
@@ -275,7 +289,7 @@ fn parse_number(text: &str) -> Option<Value> {
 
 /// PostgreSQL prints the shortest round-trip form, SQLite at most 15 digits.
 #[must_use]
-pub fn real_text(number: f64, dialect: Dialect) -> String {
+pub fn format_real(number: f64, dialect: Dialect) -> String {
     if number.is_nan() {
         return "NaN".into();
     }
@@ -285,16 +299,16 @@ pub fn real_text(number: f64, dialect: Dialect) -> String {
     }
     let scientific =
         if dialect.is_sqlite() { format!("{number:.14e}") } else { format!("{number:e}") };
-    let (digits, power) = scientific.split_once('e').unwrap_or((&scientific, "0"));
-    let power: i32 = power.parse().unwrap_or(0);
+    let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
+    let exponent: i32 = exponent.parse().unwrap_or(0);
     let (sign, digits) = digits.strip_prefix('-').map_or(("", digits), |rest| ("-", rest));
     let digits = digits.replace('.', "");
     let digits = digits.trim_end_matches('0');
     let digits = if digits.is_empty() { "0" } else { digits };
-    let plain = if (-4..15).contains(&power) {
-        let before = usize::try_from(power + 1).unwrap_or(0);
-        if power < 0 {
-            format!("0.{}{digits}", "0".repeat(power.unsigned_abs() as usize - 1))
+    let plain = if (-4..15).contains(&exponent) {
+        let before = usize::try_from(exponent + 1).unwrap_or(0);
+        if exponent < 0 {
+            format!("0.{}{digits}", "0".repeat(exponent.unsigned_abs() as usize - 1))
         } else if digits.len() <= before {
             format!("{digits}{}.0", "0".repeat(before - digits.len()))
         } else {
@@ -302,13 +316,13 @@ pub fn real_text(number: f64, dialect: Dialect) -> String {
         }
     } else {
         let rest = if digits.len() > 1 { &digits[1..] } else { "0" };
-        let sign = if power < 0 { '-' } else { '+' };
+        let sign = if exponent < 0 { '-' } else { '+' };
         let dot = if digits.len() > 1 || dialect.is_sqlite() {
             format!(".{rest}")
         } else {
             String::new()
         };
-        format!("{}{dot}e{sign}{:02}", &digits[..1], power.unsigned_abs())
+        format!("{}{dot}e{sign}{:02}", &digits[..1], exponent.unsigned_abs())
     };
     let plain = match plain.strip_suffix(".0") {
         Some(whole) if !dialect.is_sqlite() => whole.to_string(),

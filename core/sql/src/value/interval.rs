@@ -1,6 +1,6 @@
 //! PostgreSQL intervals: independent months, days and microseconds.
 
-use super::calendar::{DAY, SECOND, clock, clock_text, millionths};
+use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, format_time, parse_fraction, parse_time};
 use alloc::format;
 use alloc::string::String;
 use core::cmp::Ordering;
@@ -15,32 +15,32 @@ pub struct Interval {
 impl Interval {
     /// The comparison key, which assumes 30-day months.
     #[must_use]
-    pub fn all(self) -> i128 {
+    pub fn total_micros(self) -> i128 {
         let days = i128::from(self.months) * 30 + i128::from(self.days);
-        days * i128::from(DAY) + i128::from(self.micros)
+        days * i128::from(MICROS_PER_DAY) + i128::from(self.micros)
     }
 
-    fn of(months: i64, days: i64, micros: i64) -> Option<Self> {
+    fn from_parts(months: i64, days: i64, micros: i64) -> Option<Self> {
         Some(Self { months: i32::try_from(months).ok()?, days: i32::try_from(days).ok()?, micros })
     }
 
     #[must_use]
-    pub fn plus(self, other: Self) -> Option<Self> {
+    pub fn checked_add(self, other: Self) -> Option<Self> {
         let (months, days) = (
             i64::from(self.months) + i64::from(other.months),
             i64::from(self.days) + i64::from(other.days),
         );
-        Self::of(months, days, self.micros.checked_add(other.micros)?)
+        Self::from_parts(months, days, self.micros.checked_add(other.micros)?)
     }
 
     #[must_use]
-    pub fn turned(self) -> Option<Self> {
-        Self::of(-i64::from(self.months), -i64::from(self.days), self.micros.checked_neg()?)
+    pub fn checked_neg(self) -> Option<Self> {
+        Self::from_parts(-i64::from(self.months), -i64::from(self.days), self.micros.checked_neg()?)
     }
 
     #[must_use]
-    pub fn between(micros: i64) -> Self {
-        Self { months: 0, days: (micros / DAY) as i32, micros: micros % DAY }
+    pub fn from_micros(micros: i64) -> Self {
+        Self { months: 0, days: (micros / MICROS_PER_DAY) as i32, micros: micros % MICROS_PER_DAY }
     }
 
     /// Scales each field; fractional months and days spill into the next smaller unit.
@@ -52,31 +52,31 @@ impl Interval {
         if !fits(months) || !fits(days) {
             return None;
         }
-        let rest_days = steady((months - (months as i64) as f64) * 30.0);
+        let rest_days = round_to_micros((months - (months as i64) as f64) * 30.0);
         let part = days - (days as i64) as f64 + rest_days - (rest_days as i64) as f64;
-        let mut seconds = steady(part * 86_400.0);
+        let mut seconds = round_to_micros(part * 86_400.0);
         let mut whole = days as i64 + rest_days as i64;
         if seconds.abs() >= 86_400.0 {
             let more = (seconds / 86_400.0) as i64;
             whole += more;
             seconds -= more as f64 * 86_400.0;
         }
-        let micros = nearest(by(self.micros as f64) + seconds * SECOND as f64);
+        let micros = nearest(by(self.micros as f64) + seconds * MICROS_PER_SECOND as f64);
         if !micros.is_finite() || micros.abs() > 9.2e18 {
             return None;
         }
-        Self::of(months as i64, whole, micros as i64)
+        Self::from_parts(months as i64, whole, micros as i64)
     }
 
     /// Parses input such as `1 year 2 mons -3 days 04:05:06`.
     #[must_use]
-    pub fn read(text: &str) -> Option<Self> {
-        let mut span = Self::default();
+    pub fn parse(text: &str) -> Option<Self> {
+        let mut interval = Self::default();
         let mut words = text.split_whitespace().peekable();
         let mut is_empty = true;
         while let Some(word) = words.next() {
             if word.eq_ignore_ascii_case("ago") && !is_empty && words.peek().is_none() {
-                return span.turned();
+                return interval.checked_neg();
             }
             is_empty = false;
             let (negative, plain) = match word.strip_prefix('-') {
@@ -84,7 +84,7 @@ impl Interval {
                 None => (false, word.strip_prefix('+').unwrap_or(word)),
             };
             let part = if plain.contains(':') {
-                Self { micros: clock(plain)?, ..Self::default() }
+                Self { micros: parse_time(plain)?, ..Self::default() }
             } else {
                 // The unit may be attached, as in `5d`.
                 let end = plain.find(|it: char| it != '.' && !it.is_ascii_digit());
@@ -95,36 +95,52 @@ impl Interval {
                     ("", Some(_)) => words.next()?,
                     (unit, _) => unit,
                 };
-                Self::measured(number, unit)?
+                Self::parse_quantity(number, unit)?
             };
-            span = span.plus(if negative { part.turned()? } else { part })?;
+            interval = interval.checked_add(if negative { part.checked_neg()? } else { part })?;
         }
-        (!is_empty).then_some(span)
+        (!is_empty).then_some(interval)
     }
 
-    fn measured(number: &str, unit: &str) -> Option<Self> {
+    fn parse_quantity(number: &str, unit: &str) -> Option<Self> {
         let (whole, part) = number.split_once('.').unwrap_or((number, ""));
         if whole.len() + part.len() == 0 {
             return None;
         }
         let whole: i64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
-        let part = millionths(part)?;
+        let part = parse_fraction(part)?;
         let unit = unit.to_ascii_lowercase();
         let months = |count: i64| {
             // Fractional years round to whole months.
-            let more = if count == 1 { 0 } else { (part * count + SECOND / 2) / SECOND };
+            let more = if count == 1 {
+                0
+            } else {
+                (part * count + MICROS_PER_SECOND / 2) / MICROS_PER_SECOND
+            };
             let rest = if count == 1 { part * 30 } else { 0 };
-            let span = Self::of(whole.checked_mul(count)?.checked_add(more)?, rest / SECOND, 0)?;
-            Some(Self { micros: rest % SECOND * (DAY / SECOND), ..span })
+            let interval = Self::from_parts(
+                whole.checked_mul(count)?.checked_add(more)?,
+                rest / MICROS_PER_SECOND,
+                0,
+            )?;
+            Some(Self {
+                micros: rest % MICROS_PER_SECOND * (MICROS_PER_DAY / MICROS_PER_SECOND),
+                ..interval
+            })
         };
         let days = |count: i64| {
             let rest = part * count;
-            let days = whole.checked_mul(count)?.checked_add(rest / SECOND)?;
-            Self::of(0, days, rest % SECOND * (DAY / SECOND))
+            let days = whole.checked_mul(count)?.checked_add(rest / MICROS_PER_SECOND)?;
+            Self::from_parts(
+                0,
+                days,
+                rest % MICROS_PER_SECOND * (MICROS_PER_DAY / MICROS_PER_SECOND),
+            )
         };
         let micros = |count: i64| {
-            let rest = (i128::from(part) * i128::from(count) / i128::from(SECOND)) as i64;
-            Self::of(0, 0, whole.checked_mul(count)?.checked_add(rest)?)
+            let rest =
+                (i128::from(part) * i128::from(count) / i128::from(MICROS_PER_SECOND)) as i64;
+            Self::from_parts(0, 0, whole.checked_mul(count)?.checked_add(rest)?)
         };
         match unit.as_str() {
             "century" | "centuries" => months(1_200),
@@ -133,9 +149,9 @@ impl Interval {
             "month" | "months" | "mon" | "mons" => months(1),
             "week" | "weeks" | "w" => days(7),
             "day" | "days" | "d" => days(1),
-            "hour" | "hours" | "hr" | "hrs" | "h" => micros(3_600 * SECOND),
-            "minute" | "minutes" | "min" | "mins" | "m" => micros(60 * SECOND),
-            "second" | "seconds" | "sec" | "secs" | "s" => micros(SECOND),
+            "hour" | "hours" | "hr" | "hrs" | "h" => micros(3_600 * MICROS_PER_SECOND),
+            "minute" | "minutes" | "min" | "mins" | "m" => micros(60 * MICROS_PER_SECOND),
+            "second" | "seconds" | "sec" | "secs" | "s" => micros(MICROS_PER_SECOND),
             "millisecond" | "milliseconds" | "ms" => micros(1_000),
             "microsecond" | "microseconds" | "us" => micros(1),
             _ => None,
@@ -144,25 +160,25 @@ impl Interval {
 
     /// PostgreSQL's output format.
     #[must_use]
-    pub fn text(self) -> String {
+    pub fn to_text(self) -> String {
         let mut text = String::new();
-        let mut is_before = false;
+        let mut previous_negative = false;
         let parts = [(self.months / 12, "year"), (self.months % 12, "mon"), (self.days, "day")];
         for (value, unit) in parts.into_iter().filter(|it| it.0 != 0) {
             let space = if text.is_empty() { "" } else { " " };
-            let plus = if is_before && value > 0 { "+" } else { "" };
-            let many = if value == 1 { "" } else { "s" };
-            text += &format!("{space}{plus}{value} {unit}{many}");
-            is_before = value < 0;
+            let checked_add = if previous_negative && value > 0 { "+" } else { "" };
+            let plural = if value == 1 { "" } else { "s" };
+            text += &format!("{space}{checked_add}{value} {unit}{plural}");
+            previous_negative = value < 0;
         }
         if text.is_empty() || self.micros != 0 {
             let space = if text.is_empty() { "" } else { " " };
             let sign = match self.micros {
                 ..0 => "-",
-                _ if is_before => "+",
+                _ if previous_negative => "+",
                 _ => "",
             };
-            let clock = clock_text(i64::try_from(self.micros.unsigned_abs()).unwrap_or(i64::MAX));
+            let clock = format_time(i64::try_from(self.micros.unsigned_abs()).unwrap_or(i64::MAX));
             text += &format!("{space}{sign}{clock}");
         }
         text
@@ -174,13 +190,13 @@ fn nearest(number: f64) -> f64 {
 }
 
 /// Removes floating-point noise.
-fn steady(number: f64) -> f64 {
+fn round_to_micros(number: f64) -> f64 {
     nearest(number * 1e6) / 1e6
 }
 
 impl Ord for Interval {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.all().cmp(&other.all())
+        self.total_micros().cmp(&other.total_micros())
     }
 }
 

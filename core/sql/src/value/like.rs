@@ -2,39 +2,40 @@
 
 /// Takes O(text length * pattern length) time at worst.
 #[must_use]
-pub fn like(text: &str, pattern: &str, escape: Option<char>, any_case: bool) -> bool {
-    let is_special =
-        |sign: u8| sign == b'_' || escape.is_some_and(|it| !it.is_ascii() || it as u8 == sign);
-    if !any_case && !pattern.bytes().any(is_special) {
-        return has_parts(text.as_bytes(), pattern.as_bytes());
+pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) -> bool {
+    let is_special = |symbol: u8| {
+        symbol == b'_' || escape.is_some_and(|it| !it.is_ascii() || it as u8 == symbol)
+    };
+    if !ignore_case && !pattern.bytes().any(is_special) {
+        return matches_segments(text.as_bytes(), pattern.as_bytes());
     }
     let same = |one: char, other: char| {
-        one == other || any_case && one.to_lowercase().eq(other.to_lowercase())
+        one == other || ignore_case && one.to_lowercase().eq(other.to_lowercase())
     };
     let (mut text, mut pattern) = (text.chars(), pattern.chars());
     // On a mismatch, retry from the last `%`, one character later.
-    let mut again: Option<(core::str::Chars<'_>, core::str::Chars<'_>)> = None;
+    let mut backtrack: Option<(core::str::Chars<'_>, core::str::Chars<'_>)> = None;
     loop {
         let mut next = pattern.clone();
-        let fits = match next.next() {
-            Some(sign) if Some(sign) == escape => {
-                let (literal, letter) = (next.next(), text.next());
-                literal.zip(letter).is_some_and(|(one, other)| same(one, other))
+        let is_match = match next.next() {
+            Some(symbol) if Some(symbol) == escape => {
+                let (literal, ch) = (next.next(), text.next());
+                literal.zip(ch).is_some_and(|(one, other)| same(one, other))
             }
             Some('%') => {
-                again = Some((text.clone(), next.clone()));
+                backtrack = Some((text.clone(), next.clone()));
                 true
             }
             Some('_') => text.next().is_some(),
-            Some(sign) => text.next().is_some_and(|letter| same(sign, letter)),
+            Some(symbol) => text.next().is_some_and(|ch| same(symbol, ch)),
             None if text.as_str().is_empty() => return true,
             None => false,
         };
-        if fits {
+        if is_match {
             pattern = next;
             continue;
         }
-        let Some((from, after)) = &mut again else { return false };
+        let Some((from, after)) = &mut backtrack else { return false };
         if from.next().is_none() {
             return false;
         }
@@ -43,8 +44,8 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, any_case: bool) -> 
 }
 
 /// Fast path for patterns whose only wildcard is `%`.
-fn has_parts(mut text: &[u8], pattern: &[u8]) -> bool {
-    let mut parts = pattern.split(|sign| *sign == b'%');
+fn matches_segments(mut text: &[u8], pattern: &[u8]) -> bool {
+    let mut parts = pattern.split(|symbol| *symbol == b'%');
     let first = parts.next().unwrap_or_default();
     let Some(last) = parts.next_back() else { return text == first };
     let Some(rest) = text.strip_prefix(first).and_then(|it| it.strip_suffix(last)) else {
@@ -54,9 +55,9 @@ fn has_parts(mut text: &[u8], pattern: &[u8]) -> bool {
     for part in parts.filter(|part| !part.is_empty()) {
         let (head, tail) = (part[0], part[part.len() - 1]);
         // Test two bytes without branching; one alone matches too often.
-        let is_it = |it: &[u8]| (it[0] == head) & (it[it.len() - 1] == tail) && it == part;
-        let Some(at) = text.windows(part.len()).position(is_it) else { return false };
-        text = &text[at + part.len()..];
+        let is_match = |it: &[u8]| (it[0] == head) & (it[it.len() - 1] == tail) && it == part;
+        let Some(pos) = text.windows(part.len()).position(is_match) else { return false };
+        text = &text[pos + part.len()..];
     }
     true
 }
@@ -66,8 +67,8 @@ mod tests {
     use super::like;
 
     #[test]
-    fn patterns_fit_as_they_should() {
-        for (text, pattern, fits) in [
+    fn matches_patterns() {
+        for (text, pattern, is_match) in [
             ("", "", true),
             ("", "%", true),
             ("", "_", false),
@@ -86,7 +87,7 @@ mod tests {
             ("500", "50!%", false),
             ("ABC", "abc", false),
         ] {
-            assert_eq!(like(text, pattern, Some('!'), false), fits, "{text} LIKE {pattern}");
+            assert_eq!(like(text, pattern, Some('!'), false), is_match, "{text} LIKE {pattern}");
         }
         assert!(like("ÄBC", "äb_", None, true));
     }

@@ -3,21 +3,23 @@
 mod arithmetic;
 mod calendar;
 mod cast;
+mod data_type;
 mod decimal;
 mod interval;
-mod kind;
 mod like;
 mod round;
 mod time;
 
-pub use arithmetic::{negate, operate};
-pub use cast::{bytes_of, cast, fitted, number_of, prefer_number, real_text};
-pub use decimal::{Decimal, Toward};
+pub use arithmetic::{binary_op, negate};
+pub use cast::{
+    apply_numeric_affinity, cast, check_integer_range, coerce_to_number, decode_hex, format_real,
+};
+pub use data_type::Type;
+pub use decimal::{Decimal, RoundingMode};
 pub use interval::Interval;
-pub use kind::Type;
 pub use like::like;
 pub use round::rounded;
-pub use time::{cut, part_of, time_kind};
+pub use time::{date_trunc, extract_field, temporal_result_type};
 
 use super::dialect::Dialect;
 use alloc::format;
@@ -41,7 +43,7 @@ pub enum Value {
     /// Microseconds since 2000, without a time zone.
     Timestamp(i64),
     /// TIMESTAMPTZ: microseconds since 2000 in UTC, the zone of every session.
-    Zoned(i64),
+    TimestampTz(i64),
     Interval(Interval),
 }
 
@@ -65,31 +67,34 @@ impl Value {
     }
 
     #[must_use]
-    pub fn is_time(&self) -> bool {
-        matches!(self, Self::Date(_) | Self::Timestamp(_) | Self::Zoned(_) | Self::Interval(_))
+    pub fn is_temporal(&self) -> bool {
+        matches!(
+            self,
+            Self::Date(_) | Self::Timestamp(_) | Self::TimestampTz(_) | Self::Interval(_)
+        )
     }
 
-    fn rank(&self) -> u8 {
+    fn type_rank(&self) -> u8 {
         match self {
             Self::Null => 0,
             Self::Boolean(_) => 1,
             Self::Integer(_) | Self::Real(_) | Self::Numeric(_) => 2,
             Self::Text(_) => 3,
             Self::Bytes(_) => 4,
-            Self::Date(_) | Self::Timestamp(_) | Self::Zoned(_) => 5,
+            Self::Date(_) | Self::Timestamp(_) | Self::TimestampTz(_) => 5,
             Self::Interval(_) => 6,
         }
     }
 
     /// Output format. NULL is empty, as in psql and sqlite3.
     #[must_use]
-    pub fn shown(&self, dialect: Dialect) -> String {
+    pub fn to_text(&self, dialect: Dialect) -> String {
         match self {
             Self::Null => String::new(),
             Self::Boolean(true) => "t".into(),
             Self::Boolean(false) => "f".into(),
             Self::Integer(number) => number.to_string(),
-            Self::Real(number) => real_text(*number, dialect),
+            Self::Real(number) => format_real(*number, dialect),
             Self::Numeric(number) => number.to_string(),
             Self::Text(text) => text.to_string(),
             Self::Bytes(bytes) if dialect.is_sqlite() => String::from_utf8_lossy(bytes).into(),
@@ -97,50 +102,52 @@ impl Value {
                 let digits = bytes.iter().map(|byte| format!("{byte:02x}"));
                 format!("\\x{}", digits.collect::<String>())
             }
-            Self::Date(day) => calendar::date_text(*day),
-            Self::Timestamp(moment) => calendar::moment_text(*moment),
-            Self::Zoned(moment) => calendar::moment_text(*moment) + "+00",
-            Self::Interval(span) => span.text(),
+            Self::Date(day) => calendar::format_date(*day),
+            Self::Timestamp(timestamp) => calendar::format_timestamp(*timestamp),
+            Self::TimestampTz(timestamp) => calendar::format_timestamp(*timestamp) + "+00",
+            Self::Interval(interval) => interval.to_text(),
         }
     }
 
     /// Size on the wire.
     #[must_use]
-    pub fn bytes(&self) -> u64 {
+    pub fn size_bytes(&self) -> u64 {
         match self {
             Self::Null | Self::Boolean(_) => 1,
             Self::Date(_) => 4,
-            Self::Integer(_) | Self::Real(_) | Self::Timestamp(_) | Self::Zoned(_) => 8,
+            Self::Integer(_) | Self::Real(_) | Self::Timestamp(_) | Self::TimestampTz(_) => 8,
             Self::Interval(_) => 16,
-            Self::Numeric(number) => number.bytes(),
+            Self::Numeric(number) => number.size_bytes(),
             Self::Text(text) => text.len() as u64 + 4,
             Self::Bytes(bytes) => bytes.len() as u64 + 4,
         }
     }
 }
 
-fn begins(day: i32) -> i64 {
-    i64::from(day) * calendar::DAY
+fn midnight(day: i32) -> i64 {
+    i64::from(day) * calendar::MICROS_PER_DAY
 }
 
 /// Compares without loss of precision. NaN sorts last.
-fn compare_mixed(whole: i64, real: f64) -> Ordering {
-    const BEYOND: f64 = 9_223_372_036_854_775_808.0;
-    if real.is_nan() || real >= BEYOND {
+fn compare_int_real(integer: i64, real: f64) -> Ordering {
+    const TWO_POW_63: f64 = 9_223_372_036_854_775_808.0;
+    if real.is_nan() || real >= TWO_POW_63 {
         return Ordering::Less;
     }
-    if real < -BEYOND {
+    if real < -TWO_POW_63 {
         return Ordering::Greater;
     }
-    let cut = real as i64;
-    whole.cmp(&cut).then_with(|| (cut as f64).partial_cmp(&real).unwrap_or(Ordering::Equal))
+    let truncated = real as i64;
+    integer
+        .cmp(&truncated)
+        .then_with(|| (truncated as f64).partial_cmp(&real).unwrap_or(Ordering::Equal))
 }
 
 /// Non-integral decimals compare as their nearest double.
-fn compare_exact(exact: &Decimal, real: f64) -> Ordering {
-    match exact.as_whole() {
-        Some(whole) => compare_mixed(whole, real),
-        None => compare_reals(exact.real(), real),
+fn compare_decimal_real(exact: &Decimal, real: f64) -> Ordering {
+    match exact.to_i64_exact() {
+        Some(integer) => compare_int_real(integer, real),
+        None => compare_reals(exact.to_f64(), real),
     }
 }
 
@@ -166,27 +173,27 @@ impl Value {
             (Self::Text(one), Self::Text(other)) => one.as_bytes().cmp(other.as_bytes()),
             (Self::Real(one), Self::Real(other)) => compare_reals(*one, *other),
             (Self::Bytes(one), Self::Bytes(other)) => one.cmp(other),
-            (Self::Integer(one), Self::Real(other)) => compare_mixed(*one, *other),
-            (Self::Real(one), Self::Integer(other)) => compare_mixed(*other, *one).reverse(),
+            (Self::Integer(one), Self::Real(other)) => compare_int_real(*one, *other),
+            (Self::Real(one), Self::Integer(other)) => compare_int_real(*other, *one).reverse(),
             (Self::Boolean(one), Self::Boolean(other)) => one.cmp(other),
             (Self::Date(one), Self::Date(other)) => one.cmp(other),
             (
-                Self::Timestamp(one) | Self::Zoned(one),
-                Self::Timestamp(other) | Self::Zoned(other),
+                Self::Timestamp(one) | Self::TimestampTz(one),
+                Self::Timestamp(other) | Self::TimestampTz(other),
             ) => one.cmp(other),
-            (Self::Date(one), Self::Timestamp(other) | Self::Zoned(other)) => {
-                begins(*one).cmp(other)
+            (Self::Date(one), Self::Timestamp(other) | Self::TimestampTz(other)) => {
+                midnight(*one).cmp(other)
             }
-            (Self::Timestamp(one) | Self::Zoned(one), Self::Date(other)) => {
-                one.cmp(&begins(*other))
+            (Self::Timestamp(one) | Self::TimestampTz(one), Self::Date(other)) => {
+                one.cmp(&midnight(*other))
             }
             (Self::Interval(one), Self::Interval(other)) => one.cmp(other),
             (Self::Numeric(one), Self::Numeric(other)) => one.cmp(other),
             (Self::Numeric(one), Self::Integer(other)) => one.cmp(&Decimal::from(*other)),
             (Self::Integer(one), Self::Numeric(other)) => Decimal::from(*one).cmp(other),
-            (Self::Numeric(one), Self::Real(other)) => compare_exact(one, *other),
-            (Self::Real(one), Self::Numeric(other)) => compare_exact(other, *one).reverse(),
-            _ => self.rank().cmp(&other.rank()),
+            (Self::Numeric(one), Self::Real(other)) => compare_decimal_real(one, *other),
+            (Self::Real(one), Self::Numeric(other)) => compare_decimal_real(other, *one).reverse(),
+            _ => self.type_rank().cmp(&other.type_rank()),
         }
     }
 }
@@ -212,14 +219,14 @@ impl Hash for Value {
             Self::Null => state.write_u8(0),
             Self::Boolean(truth) => state.write_u8(1 + u8::from(*truth)),
             Self::Integer(number) => state.write_u64(*number as u64),
-            Self::Numeric(number) => match number.as_whole() {
-                Some(whole) => state.write_u64(whole as u64),
-                None => Self::Real(number.real()).hash(state),
+            Self::Numeric(number) => match number.to_i64_exact() {
+                Some(integer) => state.write_u64(integer as u64),
+                None => Self::Real(number.to_f64()).hash(state),
             },
             Self::Real(number) => {
-                let whole = *number as i64;
-                if compare_mixed(whole, *number).is_eq() {
-                    state.write_u64(whole as u64);
+                let integer = *number as i64;
+                if compare_int_real(integer, *number).is_eq() {
+                    state.write_u64(integer as u64);
                 } else if number.is_nan() {
                     state.write_u8(3);
                 } else {
@@ -228,9 +235,11 @@ impl Hash for Value {
             }
             Self::Text(text) => state.write(text.as_bytes()),
             Self::Bytes(bytes) => state.write(bytes),
-            Self::Date(day) => state.write_u64(begins(*day) as u64),
-            Self::Timestamp(moment) | Self::Zoned(moment) => state.write_u64(*moment as u64),
-            Self::Interval(span) => state.write_u64(span.all() as u64),
+            Self::Date(day) => state.write_u64(midnight(*day) as u64),
+            Self::Timestamp(timestamp) | Self::TimestampTz(timestamp) => {
+                state.write_u64(*timestamp as u64)
+            }
+            Self::Interval(interval) => state.write_u64(interval.total_micros() as u64),
         }
     }
 }

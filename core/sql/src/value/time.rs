@@ -1,139 +1,158 @@
 //! Date, timestamp and interval arithmetic.
 
-use super::calendar::{DAY, EPOCH, SECOND, add_months, civil, date_of, day_of, is_known};
+use super::calendar::{
+    MICROS_PER_DAY, MICROS_PER_SECOND, UNIX_EPOCH_OFFSET_DAYS, add_months, civil, date_of, day_of,
+    is_in_range,
+};
 use super::{Decimal, Interval, Type, Value};
-use crate::operator::Infix;
-use crate::problem::{Outcome, Problem};
+use crate::error::{SqlError, SqlResult};
+use crate::operator::BinaryOp;
 use alloc::format;
 
-fn beyond() -> Problem {
-    Problem::new("this time is out of range").hint("years go from 1 to 9999")
+fn out_of_range() -> SqlError {
+    SqlError::new("this time is out of range").hint("years go from 1 to 9999")
 }
 
 #[must_use]
-pub fn time_kind(infix: Infix, one: Type, other: Type) -> Option<Type> {
-    use Type::{Date, Interval, Timestamp, Zoned};
-    Some(match (infix, one, other) {
-        (Infix::Add | Infix::Subtract, Date, other) if other.is_whole() => Date,
-        (Infix::Add, one, Date) if one.is_whole() => Date,
-        (Infix::Subtract, Date, Date) => Type::Integer,
-        (Infix::Subtract, Date | Timestamp | Zoned, Date | Timestamp | Zoned) => Interval,
-        (Infix::Add | Infix::Subtract, Zoned, Interval) | (Infix::Add, Interval, Zoned) => Zoned,
-        (Infix::Add | Infix::Subtract, Date | Timestamp, Interval)
-        | (Infix::Add, Interval, Date | Timestamp) => Timestamp,
-        (Infix::Add | Infix::Subtract, Interval, Interval) => Interval,
-        (Infix::Multiply | Infix::Divide, Interval, other) if other.is_number() => Interval,
-        (Infix::Multiply, one, Interval) if one.is_number() => Interval,
+pub fn temporal_result_type(infix: BinaryOp, left: Type, right: Type) -> Option<Type> {
+    use Type::{Date, Interval, Timestamp, TimestampTz};
+    Some(match (infix, left, right) {
+        (BinaryOp::Add | BinaryOp::Subtract, Date, right) if right.is_integer() => Date,
+        (BinaryOp::Add, left, Date) if left.is_integer() => Date,
+        (BinaryOp::Subtract, Date, Date) => Type::Integer,
+        (BinaryOp::Subtract, Date | Timestamp | TimestampTz, Date | Timestamp | TimestampTz) => {
+            Interval
+        }
+        (BinaryOp::Add | BinaryOp::Subtract, TimestampTz, Interval)
+        | (BinaryOp::Add, Interval, TimestampTz) => TimestampTz,
+        (BinaryOp::Add | BinaryOp::Subtract, Date | Timestamp, Interval)
+        | (BinaryOp::Add, Interval, Date | Timestamp) => Timestamp,
+        (BinaryOp::Add | BinaryOp::Subtract, Interval, Interval) => Interval,
+        (BinaryOp::Multiply | BinaryOp::Divide, Interval, right) if right.is_number() => Interval,
+        (BinaryOp::Multiply, left, Interval) if left.is_number() => Interval,
         _ => return None,
     })
 }
 
-pub(super) fn operate(infix: Infix, one: &Value, other: &Value) -> Outcome<Value> {
-    let moment = |value: &Value| match value {
-        Value::Date(day) => Some(i64::from(*day) * DAY),
-        Value::Timestamp(moment) => Some(*moment),
+pub(super) fn binary_op(infix: BinaryOp, left: &Value, right: &Value) -> SqlResult<Value> {
+    let timestamp = |value: &Value| match value {
+        Value::Date(day) => Some(i64::from(*day) * MICROS_PER_DAY),
+        Value::Timestamp(timestamp) => Some(*timestamp),
         _ => None,
     };
     let real = |value: &Value| match value {
         Value::Integer(number) => *number as f64,
         Value::Real(number) => *number,
-        Value::Numeric(number) => number.real(),
+        Value::Numeric(number) => number.to_f64(),
         _ => f64::NAN,
     };
-    let is_added = infix == Infix::Add;
-    Ok(match (infix, one, other) {
-        (_, Value::Zoned(at), _) => zoned(operate(infix, &Value::Timestamp(*at), other)?),
-        (_, _, Value::Zoned(at)) => zoned(operate(infix, one, &Value::Timestamp(*at))?),
-        (Infix::Add | Infix::Subtract, Value::Date(day), Value::Integer(by)) => {
+    let is_added = infix == BinaryOp::Add;
+    Ok(match (infix, left, right) {
+        (_, Value::TimestampTz(instant), _) => {
+            zoned(binary_op(infix, &Value::Timestamp(*instant), right)?)
+        }
+        (_, _, Value::TimestampTz(instant)) => {
+            zoned(binary_op(infix, left, &Value::Timestamp(*instant))?)
+        }
+        (BinaryOp::Add | BinaryOp::Subtract, Value::Date(day), Value::Integer(by)) => {
             let by = if is_added { Some(*by) } else { by.checked_neg() };
-            moved(*day, by.ok_or_else(beyond)?)?
+            add_days(*day, by.ok_or_else(out_of_range)?)?
         }
-        (Infix::Add, Value::Integer(by), Value::Date(day)) => moved(*day, *by)?,
-        (Infix::Subtract, Value::Date(one), Value::Date(other)) => {
-            Value::Integer(i64::from(*one) - i64::from(*other))
+        (BinaryOp::Add, Value::Integer(by), Value::Date(day)) => add_days(*day, *by)?,
+        (BinaryOp::Subtract, Value::Date(left), Value::Date(right)) => {
+            Value::Integer(i64::from(*left) - i64::from(*right))
         }
-        (Infix::Add | Infix::Subtract, Value::Interval(one), Value::Interval(other)) => {
-            let other = if is_added { Some(*other) } else { other.turned() };
-            Value::Interval(other.and_then(|it| one.plus(it)).ok_or_else(beyond)?)
+        (BinaryOp::Add | BinaryOp::Subtract, Value::Interval(left), Value::Interval(right)) => {
+            let right = if is_added { Some(*right) } else { right.checked_neg() };
+            Value::Interval(right.and_then(|it| left.checked_add(it)).ok_or_else(out_of_range)?)
         }
-        (Infix::Add | Infix::Subtract, at, Value::Interval(by)) if moment(at).is_some() => {
-            let by = if is_added { Some(*by) } else { by.turned() };
-            after(moment(at).unwrap_or(0), by.ok_or_else(beyond)?)?
+        (BinaryOp::Add | BinaryOp::Subtract, instant, Value::Interval(by))
+            if timestamp(instant).is_some() =>
+        {
+            let by = if is_added { Some(*by) } else { by.checked_neg() };
+            add_interval(timestamp(instant).unwrap_or(0), by.ok_or_else(out_of_range)?)?
         }
-        (Infix::Add, Value::Interval(by), at) if moment(at).is_some() => {
-            after(moment(at).unwrap_or(0), *by)?
+        (BinaryOp::Add, Value::Interval(by), instant) if timestamp(instant).is_some() => {
+            add_interval(timestamp(instant).unwrap_or(0), *by)?
         }
-        (Infix::Subtract, one, other) if moment(one).is_some() && moment(other).is_some() => {
-            let (one, other) = (moment(one).unwrap_or(0), moment(other).unwrap_or(0));
-            Value::Interval(Interval::between(one - other))
+        (BinaryOp::Subtract, left, right)
+            if timestamp(left).is_some() && timestamp(right).is_some() =>
+        {
+            let (left, right) = (timestamp(left).unwrap_or(0), timestamp(right).unwrap_or(0));
+            Value::Interval(Interval::from_micros(left - right))
         }
-        (Infix::Divide, Value::Interval(_), by) if real(by) == 0.0 => {
-            return Err(Problem::new("division by zero"));
+        (BinaryOp::Divide, Value::Interval(_), by) if real(by) == 0.0 => {
+            return Err(SqlError::new("division by zero"));
         }
-        (Infix::Divide, Value::Interval(span), by) if !real(by).is_nan() => {
-            Value::Interval(span.scaled(&|it| it / real(by)).ok_or_else(beyond)?)
+        (BinaryOp::Divide, Value::Interval(interval), by) if !real(by).is_nan() => {
+            Value::Interval(interval.scaled(&|it| it / real(by)).ok_or_else(out_of_range)?)
         }
-        (Infix::Multiply, Value::Interval(span), by)
-        | (Infix::Multiply, by, Value::Interval(span))
+        (BinaryOp::Multiply, Value::Interval(interval), by)
+        | (BinaryOp::Multiply, by, Value::Interval(interval))
             if !real(by).is_nan() =>
         {
-            Value::Interval(span.scaled(&|it| it * real(by)).ok_or_else(beyond)?)
+            Value::Interval(interval.scaled(&|it| it * real(by)).ok_or_else(out_of_range)?)
         }
-        _ => return Err(Problem::new(format!("{} does not take these times", infix.sign()))),
+        _ => return Err(SqlError::new(format!("{} does not take these times", infix.symbol()))),
     })
 }
 
 /// Restores the TIMESTAMPTZ type of a result.
 fn zoned(value: Value) -> Value {
-    if let Value::Timestamp(moment) = value { Value::Zoned(moment) } else { value }
+    if let Value::Timestamp(timestamp) = value { Value::TimestampTz(timestamp) } else { value }
 }
 
-fn moved(day: i32, by: i64) -> Outcome<Value> {
+fn add_days(day: i32, by: i64) -> SqlResult<Value> {
     let day = i64::from(day).checked_add(by).and_then(|it| i32::try_from(it).ok());
-    day.filter(|it| is_known(i64::from(*it).saturating_mul(DAY)))
+    day.filter(|it| is_in_range(i64::from(*it).saturating_mul(MICROS_PER_DAY)))
         .map(Value::Date)
-        .ok_or_else(beyond)
+        .ok_or_else(out_of_range)
 }
 
 /// Adds months (clamping the day), then days, then microseconds.
-fn after(moment: i64, by: Interval) -> Outcome<Value> {
-    let (mut day, clock) = (moment.div_euclid(DAY), moment.rem_euclid(DAY));
+fn add_interval(timestamp: i64, by: Interval) -> SqlResult<Value> {
+    let (mut day, time_of_day) =
+        (timestamp.div_euclid(MICROS_PER_DAY), timestamp.rem_euclid(MICROS_PER_DAY));
     if by.months != 0 {
-        let start = i32::try_from(day).map_err(|_| beyond())?;
-        day = add_months(start, by.months).ok_or_else(beyond)?.into();
+        let start = i32::try_from(day).map_err(|_| out_of_range())?;
+        day = add_months(start, by.months).ok_or_else(out_of_range)?.into();
     }
-    let moment = (day + i64::from(by.days)).checked_mul(DAY);
-    let moment = moment.and_then(|it| it.checked_add(clock)?.checked_add(by.micros));
-    moment.filter(|it| is_known(*it)).map(Value::Timestamp).ok_or_else(beyond)
+    let timestamp = (day + i64::from(by.days)).checked_mul(MICROS_PER_DAY);
+    let timestamp = timestamp.and_then(|it| it.checked_add(time_of_day)?.checked_add(by.micros));
+    timestamp.filter(|it| is_in_range(*it)).map(Value::Timestamp).ok_or_else(out_of_range)
 }
 
 /// EXTRACT. Seconds include their fraction.
-pub fn part_of(field: &str, value: &Value) -> Outcome<Decimal> {
-    let unknown = || Problem::new(format!("such a time has no {field}"));
-    let (day, clock, months) = match value {
+pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
+    let unknown = || SqlError::new(format!("such a time has no {field}"));
+    let (day, time_of_day, months) = match value {
         Value::Date(day) => (*day, None, None),
-        Value::Timestamp(moment) | Value::Zoned(moment) => {
-            let day = i32::try_from(moment.div_euclid(DAY)).map_err(|_| beyond())?;
-            (day, Some(moment.rem_euclid(DAY)), None)
+        Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => {
+            let day =
+                i32::try_from(timestamp.div_euclid(MICROS_PER_DAY)).map_err(|_| out_of_range())?;
+            (day, Some(timestamp.rem_euclid(MICROS_PER_DAY)), None)
         }
-        Value::Interval(span) => (span.days, Some(span.micros), Some(i64::from(span.months))),
-        _ => return Err(Problem::new("parts are taken of dates, timestamps and intervals")),
+        Value::Interval(interval) => {
+            (interval.days, Some(interval.micros), Some(i64::from(interval.months)))
+        }
+        _ => return Err(SqlError::new("parts are taken of dates, timestamps and intervals")),
     };
-    if let Some(micros) = clock {
-        let of_minute = micros % (60 * SECOND);
+    if let Some(micros) = time_of_day {
+        let of_minute = micros % (60 * MICROS_PER_SECOND);
         match field {
-            "hour" => return Ok(Decimal::from(micros / (3_600 * SECOND))),
-            "minute" => return Ok(Decimal::from(micros / (60 * SECOND) % 60)),
+            "hour" => return Ok(Decimal::from(micros / (3_600 * MICROS_PER_SECOND))),
+            "minute" => return Ok(Decimal::from(micros / (60 * MICROS_PER_SECOND) % 60)),
             "second" => return Ok(Decimal::Short(of_minute, 6)),
             "milliseconds" => return Ok(Decimal::Short(of_minute, 3)),
             "microseconds" => return Ok(Decimal::from(of_minute)),
             _ => {}
         }
     }
-    let epoch = |seconds: i64| match clock {
-        Some(micros) => {
-            Decimal::new(i128::from(seconds) * i128::from(SECOND) + i128::from(micros), 6)
-        }
+    let epoch = |seconds: i64| match time_of_day {
+        Some(micros) => Decimal::new(
+            i128::from(seconds) * i128::from(MICROS_PER_SECOND) + i128::from(micros),
+            6,
+        ),
         None => Ok(Decimal::from(seconds)),
     };
     if let Some(months) = months {
@@ -164,32 +183,36 @@ pub fn part_of(field: &str, value: &Value) -> Outcome<Decimal> {
         "doy" => civil(day).day_of_year().into(),
         "week" => civil(day).iso_week_date().week().into(),
         "isoyear" => civil(day).iso_week_date().year().into(),
-        "epoch" => return epoch((i64::from(day) + EPOCH) * 86_400),
+        "epoch" => return epoch((i64::from(day) + UNIX_EPOCH_OFFSET_DAYS) * 86_400),
         _ => return Err(unknown()),
     }))
 }
 
-pub fn cut(field: &str, value: &Value) -> Outcome<Value> {
-    let moment = match value {
-        Value::Timestamp(moment) => *moment,
+pub fn date_trunc(field: &str, value: &Value) -> SqlResult<Value> {
+    let timestamp = match value {
+        Value::Timestamp(timestamp) => *timestamp,
         // PostgreSQL promotes a date to TIMESTAMPTZ.
-        Value::Date(day) => return cut(field, &Value::Zoned(i64::from(*day) * DAY)),
-        Value::Zoned(moment) => return cut(field, &Value::Timestamp(*moment)).map(zoned),
-        _ => return Err(Problem::new("date_trunc takes a timestamp")),
+        Value::Date(day) => {
+            return date_trunc(field, &Value::TimestampTz(i64::from(*day) * MICROS_PER_DAY));
+        }
+        Value::TimestampTz(timestamp) => {
+            return date_trunc(field, &Value::Timestamp(*timestamp)).map(zoned);
+        }
+        _ => return Err(SqlError::new("date_trunc takes a timestamp")),
     };
-    let day = i32::try_from(moment.div_euclid(DAY)).map_err(|_| beyond())?;
+    let day = i32::try_from(timestamp.div_euclid(MICROS_PER_DAY)).map_err(|_| out_of_range())?;
     let (year, month, _) = date_of(day);
     let unit = match field {
         "microseconds" => 1,
         "milliseconds" => 1_000,
-        "second" => SECOND,
-        "minute" => 60 * SECOND,
-        "hour" => 3_600 * SECOND,
-        "day" => DAY,
+        "second" => MICROS_PER_SECOND,
+        "minute" => 60 * MICROS_PER_SECOND,
+        "hour" => 3_600 * MICROS_PER_SECOND,
+        "day" => MICROS_PER_DAY,
         _ => 0,
     };
     if unit > 0 {
-        return Ok(Value::Timestamp(moment - moment.rem_euclid(unit)));
+        return Ok(Value::Timestamp(timestamp - timestamp.rem_euclid(unit)));
     }
     let day = match field {
         "week" => Some(day - i32::from(civil(day).weekday().to_monday_zero_offset())),
@@ -198,8 +221,8 @@ pub fn cut(field: &str, value: &Value) -> Outcome<Value> {
         "year" => day_of(year, 1, 1),
         "decade" => day_of((year / 10 * 10).max(1), 1, 1),
         "century" => day_of((year - 1) / 100 * 100 + 1, 1, 1),
-        _ => return Err(Problem::new(format!("date_trunc cuts at no {field}"))),
+        _ => return Err(SqlError::new(format!("date_trunc cuts at no {field}"))),
     };
-    let moment = i64::from(day.ok_or_else(beyond)?) * DAY;
-    Some(moment).filter(|it| is_known(*it)).map(Value::Timestamp).ok_or_else(beyond)
+    let timestamp = i64::from(day.ok_or_else(out_of_range)?) * MICROS_PER_DAY;
+    Some(timestamp).filter(|it| is_in_range(*it)).map(Value::Timestamp).ok_or_else(out_of_range)
 }

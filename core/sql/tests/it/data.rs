@@ -3,15 +3,15 @@
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 #[test]
-fn a_broken_record_is_named_by_its_line_and_nothing_is_loaded() {
+fn bad_csv_record_reports_line_and_loads_nothing() {
     let mut cluster = cluster(3, "create table t (id int not null, note text)");
-    for (record, why) in
+    for (record, expected) in
         [("x,a", "id: "), ("2", "2 values"), ("2,\"a", "a quote"), (",a", "id must")]
     {
         let copy =
             format!("copy t from csv header $$id,note\r\n1,\"two\nlines\"\r\n{record}\n3,c$$");
         let message = cluster.run(&copy).expect_err(record).message.clone();
-        assert!(message.starts_with(&format!("line 4 of the CSV: {why}")), "{message}");
+        assert!(message.starts_with(&format!("line 4 of the CSV: {expected}")), "{message}");
     }
     assert_eq!(rows(&mut cluster, "select count(*) from t"), ["0"]);
 }
@@ -31,17 +31,20 @@ fn draws_follow_their_distributions() {
         let counts = rows(&mut cluster(1, ""), &query);
         assert_eq!(counts.len(), 20, "{draw}");
         let weights = (1..=20).map(|rank| f64::from(rank).powf(-skew));
-        let each = 20_000.0 / weights.clone().sum::<f64>();
-        let off = |(count, weight): (&String, f64)| {
-            (count.parse::<f64>().expect(count) - weight * each).powi(2) / (weight * each)
+        let scale = 20_000.0 / weights.clone().sum::<f64>();
+        let chi_squared_term = |(count, weight): (&String, f64)| {
+            (count.parse::<f64>().expect(count) - weight * scale).powi(2) / (weight * scale)
         };
         // Chi-squared with 19 degrees of freedom is above this once in a thousand times.
-        assert!(counts.iter().zip(weights).map(off).sum::<f64>() < 43.8, "{draw}: {counts:?}");
+        assert!(
+            counts.iter().zip(weights).map(chi_squared_term).sum::<f64>() < 43.8,
+            "{draw}: {counts:?}"
+        );
     }
 }
 
 #[test]
-fn a_sketch_is_near_and_the_same_on_any_shards() {
+fn approx_count_distinct_is_accurate_on_any_layout() {
     for count in [0_u32, 1, 40, 3_000, 20_000] {
         let table = format!(
             "create table t as select i, 'v' || i / 2 as v from generate_series(0, 2 * {count} - 1) as i"

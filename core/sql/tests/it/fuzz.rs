@@ -10,7 +10,7 @@ fn inputs() -> u64 {
 }
 
 /// Tokens to splice into generated statements.
-const PIECES: [&str; 40] = [
+const TOKENS: [&str; 40] = [
     "(",
     ")",
     ",",
@@ -54,55 +54,58 @@ const PIECES: [&str; 40] = [
 ];
 
 #[test]
-fn garbage_brings_nothing_down() {
+fn mutated_queries_do_not_panic() {
     let mut rng = Rng::derive(4, 4);
-    let mut questions = random::Questions::new(99);
+    let mut generator = random::QueryGenerator::new(99);
     let mut clusters = [Dialect::Sqlite, Dialect::Postgres].map(|dialect| {
-        Cluster::new(Settings { shards: 3, dialect, work: 100_000, ..Settings::default() })
+        Cluster::new(Settings { shards: 3, dialect, work_limit: 100_000, ..Settings::default() })
     });
-    for statement in questions.tables() {
+    for statement in generator.setup_statements() {
         for cluster in &mut clusters {
             assert_eq!(cluster.run(&statement).err(), None, "{statement}");
         }
     }
-    let (mut done, mut refused) = (0, 0);
+    let (mut accepted, mut rejected) = (0, 0);
     for _ in 0..inputs() {
-        let question = questions.question().sql;
-        let mut pieces: Vec<&str> = question.split_inclusive([' ', '(', ',']).collect();
+        let query = generator.next_query().sql;
+        let mut tokens: Vec<&str> = query.split_inclusive([' ', '(', ',']).collect();
         let is_operand =
-            |piece: &&str| piece.starts_with(|sign: char| sign == 'x' || sign.is_ascii_digit());
+            |token: &&str| token.starts_with(|ch: char| ch == 'x' || ch.is_ascii_digit());
         for _ in 0..=rng.below(2) {
             let (one, other) =
-                (rng.below(pieces.len() as u64) as usize, rng.below(pieces.len() as u64) as usize);
+                (rng.below(tokens.len() as u64) as usize, rng.below(tokens.len() as u64) as usize);
             match rng.below(12) {
-                0 => pieces.swap(one, other),
-                1 if pieces.len() > 1 => drop(pieces.remove(one)),
-                2 => pieces.insert(one, pieces[other]),
-                3 => pieces.insert(one, PIECES[rng.below(PIECES.len() as u64) as usize]),
+                0 => tokens.swap(one, other),
+                1 if tokens.len() > 1 => drop(tokens.remove(one)),
+                2 => tokens.insert(one, tokens[other]),
+                3 => tokens.insert(one, TOKENS[rng.below(TOKENS.len() as u64) as usize]),
                 // Swapping operands keeps the syntax valid, which exercises the later phases.
-                _ if is_operand(&pieces[one]) && is_operand(&pieces[other]) => {
-                    pieces.swap(one, other);
+                _ if is_operand(&tokens[one]) && is_operand(&tokens[other]) => {
+                    tokens.swap(one, other);
                 }
                 _ => {}
             }
         }
-        let text = pieces.concat();
+        let text = tokens.concat();
         for cluster in &mut clusters {
             match cluster.run(&text) {
-                Ok(_) => done += 1,
-                Err(problem) => {
-                    assert!(!problem.shown(&text).contains("planner has lost"), "{text}");
-                    refused += 1;
+                Ok(_) => accepted += 1,
+                Err(error) => {
+                    assert!(!error.render(&text).contains("planner has lost"), "{text}");
+                    rejected += 1;
                 }
             }
         }
     }
     // Guard against a vacuous run in which the parser rejects everything.
-    assert!(done > inputs() / 8 && refused > inputs() / 8, "{done} done, {refused} refused");
+    assert!(
+        accepted > inputs() / 8 && rejected > inputs() / 8,
+        "{accepted} done, {rejected} refused"
+    );
 }
 
 /// Statements that the generators do not make.
-const OTHERS: [&str; 9] = [
+const EXTRA_STATEMENTS: [&str; 9] = [
     "create unique index i on t1 ( a , s ) where 6 / b > 1 global",
     "alter table t2 shard by ( a , b ) colocate with t1",
     "alter table t1 drop column b",
@@ -115,38 +118,48 @@ const OTHERS: [&str; 9] = [
 ];
 
 #[test]
-fn broken_changes_and_schemas_bring_nothing_down() {
-    let (mut done, mut refused) = (0, 0);
+fn mutated_writes_do_not_panic() {
+    let (mut accepted, mut rejected) = (0, 0);
     for seed in 0..inputs() / 100 {
-        let mut made = typed::Statements::new(seed);
+        let mut generator = typed::StatementGenerator::new(seed);
         let mut cluster = cluster(5, "set semi_join = on; set eager_aggregate = on");
-        typed::TABLES.map(|it| made.table(it)).concat().iter().for_each(|it| drop(cluster.run(it)));
+        typed::TABLES
+            .map(|it| generator.setup_statements(it))
+            .concat()
+            .iter()
+            .for_each(|it| drop(cluster.run(it)));
         for at in 0..40 {
             let text = match at % 4 {
-                0 => format!("rollback; alter table t1 shard by {}", made.one(&typed::SHARDINGS)),
-                1 => made.one(&OTHERS).to_owned(),
-                2 => made.change(),
-                _ => made.question().sql,
+                0 => format!(
+                    "rollback; alter table t1 shard by {}",
+                    generator.choose(&typed::SHARDINGS)
+                ),
+                1 => generator.choose(&EXTRA_STATEMENTS).to_owned(),
+                2 => generator.next_dml(),
+                _ => generator.next_query().sql,
             };
-            let mut pieces: Vec<&str> = text.split_inclusive([' ', '(', ',']).collect();
-            let at = made.one(&(0..pieces.len()).collect::<Vec<_>>());
-            let others = [pieces[at], "", made.one(&pieces), made.one(&PIECES)];
-            pieces[at] = made.one(&others);
-            let text = pieces.concat();
+            let mut tokens: Vec<&str> = text.split_inclusive([' ', '(', ',']).collect();
+            let at = generator.choose(&(0..tokens.len()).collect::<Vec<_>>());
+            let others = [tokens[at], "", generator.choose(&tokens), generator.choose(&TOKENS)];
+            tokens[at] = generator.choose(&others);
+            let text = tokens.concat();
             match cluster.run(&text) {
-                Ok(_) => done += 1,
-                Err(problem) => {
-                    assert!(!problem.shown(&text).contains("planner has lost"), "{text}");
-                    refused += 1;
+                Ok(_) => accepted += 1,
+                Err(error) => {
+                    assert!(!error.render(&text).contains("planner has lost"), "{text}");
+                    rejected += 1;
                 }
             }
         }
     }
-    assert!(done > inputs() / 20 && refused > inputs() / 20, "{done} done, {refused} refused");
+    assert!(
+        accepted > inputs() / 20 && rejected > inputs() / 20,
+        "{accepted} done, {rejected} refused"
+    );
 }
 
 #[test]
-fn shuffled_definitions_bring_nothing_down() {
+fn shuffled_ddl_does_not_panic() {
     let texts = [
         "alter table t add column c int default 1 check ( c > b )",
         "alter table t drop column a",
@@ -163,7 +176,7 @@ fn shuffled_definitions_bring_nothing_down() {
         "set join_strategy = lookup",
     ];
     let words: Vec<&str> = texts.iter().flat_map(|it| it.split(' ')).collect();
-    let (mut rng, mut done) = (Rng::derive(16, 1), 0);
+    let (mut rng, mut accepted) = (Rng::derive(16, 1), 0);
     let mut below = |count: usize| rng.below(count as u64) as usize;
     for _ in 0..inputs() / 20 {
         let mut cluster = cluster(
@@ -181,10 +194,10 @@ fn shuffled_definitions_bring_nothing_down() {
                 };
             }
             match cluster.run(&text.join(" ")) {
-                Ok(_) => done += 1,
-                Err(problem) => assert!(!problem.message.contains("has no table"), "{text:?}"),
+                Ok(_) => accepted += 1,
+                Err(error) => assert!(!error.message.contains("has no table"), "{text:?}"),
             }
         }
     }
-    assert!(done > inputs() / 4, "{done}");
+    assert!(accepted > inputs() / 4, "{accepted}");
 }

@@ -1,13 +1,13 @@
 //! Tables that are sharded by different hash functions.
 
 use shardlab_sql::Value;
-use shardlab_sql::adopt::adopt;
-use shardlab_sql::shard::{Product, Rule};
+use shardlab_sql::schema_import::import_schema;
+use shardlab_sql::shard::{ShardingRule, VendorHash};
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 #[test]
-fn a_pasted_schema_keeps_its_hash_or_says_that_it_does_not() {
-    let adopted = adopt(
+fn schema_import_keeps_hash_function_or_warns() {
+    let imported = import_schema(
         r#"create table a (k uuid); select create_distributed_table('a', 'k');
         create table b (k int) partition by hash (k);
         create table b0 partition of b for values with (modulus 1, remainder 0);
@@ -16,15 +16,15 @@ fn a_pasted_schema_keeps_its_hash_or_says_that_it_does_not() {
         { "vindexes": { "x": { "type": "xxhash" } }, "tables": { "d": { "column_vindexes": [{ "column": "k", "name": "x" }] } } }"#,
     );
     let ends: Vec<&str> =
-        adopted.text.lines().filter_map(|it| it.strip_prefix(") shard by hash (k)")).collect();
+        imported.sql.lines().filter_map(|it| it.strip_prefix(") shard by hash (k)")).collect();
     assert_eq!(ends, [" using citus;", " using postgres;", ";", " using vitess_xxhash;"]);
-    assert_eq!(adopted.left.iter().map(|it| it.line).collect::<Vec<_>>(), [4]);
+    assert_eq!(imported.warnings.iter().map(|it| it.line).collect::<Vec<_>>(), [4]);
 }
 
 #[test]
-fn tables_of_different_hashes_are_joined_rightly() {
-    for (one, _) in Product::ALL {
-        for (other, _) in Product::ALL {
+fn joins_across_hash_functions() {
+    for (one, _) in VendorHash::ALL {
+        for (other, _) in VendorHash::ALL {
             let mut cluster = cluster(5, &format!("create table a (k int) shard by hash (k) using {one};
                 create table b (k bigint) shard by hash (k) using {other};
                 insert into a select * from generate_series(-20, 20); insert into b select * from a"));
@@ -37,7 +37,7 @@ fn tables_of_different_hashes_are_joined_rightly() {
 
 #[test]
 fn a_ring_gives_a_new_shard_its_share_and_moves_nothing_else() {
-    let (before, after) = (Rule::ring(8), Rule::ring(9));
+    let (before, after) = (ShardingRule::ring(8), ShardingRule::ring(9));
     let moves = (0..9_000)
         .map(|it| [Value::Integer(it)])
         .map(|it| (before.shard(&it, 8), after.shard(&it, 9)));

@@ -1,8 +1,8 @@
 //! Statement routing: global indexes, lookups, forced joins, strict mode and resharding.
 
-use shardlab_sql::gateway::SCATTERS;
+use shardlab_sql::distributed_planner::JoinStrategy;
+use shardlab_sql::gateway::SCATTER_DISABLED_MESSAGE;
 use shardlab_sql::parse::parse;
-use shardlab_sql::spread::JoinStrategy;
 use shardlab_sql::{Cluster, Dialect, Progress, Settings};
 use shardlab_testkit_sql::{cluster, reply, rows};
 
@@ -20,14 +20,14 @@ fn start(cluster: &mut Cluster, session: u32, text: &str) -> Progress {
 }
 
 #[test]
-fn a_global_index_spares_the_scatter_and_costs_a_write() {
+fn global_index_avoids_scatter_and_adds_a_write() {
     let mut shop = cluster(16, SHOP);
     let find = "select id from users where email = 'u7'";
     assert_eq!(requests(&mut shop, find), 16);
     reply(&mut shop, "create unique index by_email on users (email) global");
     assert_eq!((requests(&mut shop, find), rows(&mut shop, find)), (2, vec!["7".into()]));
-    let nobody = "select count(*) from users where email = 'x'";
-    assert_eq!((requests(&mut shop, nobody), rows(&mut shop, nobody)), (1, vec!["0".into()]));
+    let no_match = "select count(*) from users where email = 'x'";
+    assert_eq!((requests(&mut shop, no_match), rows(&mut shop, no_match)), (1, vec!["0".into()]));
     // Two keys are checked, then the row and its entry are written.
     assert_eq!(requests(&mut shop, "insert into users values (401, 'x', 1)"), 4);
     assert!(shop.run("insert into users values (402, 'x', 1)").is_err());
@@ -36,7 +36,7 @@ fn a_global_index_spares_the_scatter_and_costs_a_write() {
 }
 
 #[test]
-fn an_async_index_has_what_was_committed_before_its_refresh() {
+fn async_index_catches_up_on_refresh() {
     let mut shop = cluster(4, SHOP);
     reply(&mut shop, "create unique index by_email on users (email) global async;
         insert into users values (401, 'x', 1); insert into users values (402, 'x', 1);
@@ -61,19 +61,19 @@ fn an_update_that_waited_follows_its_row_to_another_shard() {
     );
     assert_eq!(
         start(&mut shop, 1, "update users set age = 99 where email = 'u7'"),
-        Progress::Waits
+        Progress::Blocked
     );
     reply(&mut shop, "commit");
-    assert!(shop.go_on().is_some());
+    assert!(shop.resume_next().is_some());
     assert_eq!(rows(&mut shop, "select id from users where age = 99"), ["1000"]);
 }
 
 #[test]
-fn forced_joins_take_different_ways_to_one_answer() {
+fn forced_join_strategies_agree() {
     let (mut shop, mut costs) = (cluster(8, SHOP), Vec::new());
     let join = "select email from orders o join users u on u.id = o.buyer where o.id = 3";
-    for (word, _) in JoinStrategy::ALL {
-        assert_eq!(rows(&mut shop, &format!("set join_strategy to '{word}'; {join}")), ["u22"]);
+    for (strategy, _) in JoinStrategy::ALL {
+        assert_eq!(rows(&mut shop, &format!("set join_strategy to '{strategy}'; {join}")), ["u22"]);
         let traffic = reply(&mut shop, join).traffic;
         costs.push((traffic.messages / 2, traffic.rows));
     }
@@ -90,7 +90,7 @@ fn strict_mode_refuses_the_scatters_of_one_session() {
     for text in
         ["table users", "delete from users where age = 1", "select (select max(age) from users)"]
     {
-        assert_eq!(shop.run(text).expect_err(text).message, SCATTERS);
+        assert_eq!(shop.run(text).expect_err(text).message, SCATTER_DISABLED_MESSAGE);
         assert!(matches!(start(&mut shop, 1, text), Progress::Done(Ok(it)) if it.traffic.scatters));
     }
     reply(
@@ -100,7 +100,7 @@ fn strict_mode_refuses_the_scatters_of_one_session() {
 }
 
 #[test]
-fn conditions_reach_the_shards_that_they_are_about() {
+fn predicates_are_pushed_down() {
     let mut shop = cluster(8, SHOP);
     assert_eq!(
         requests(
@@ -114,8 +114,8 @@ fn conditions_reach_the_shards_that_they_are_about() {
         "select count(*) from users u where age > (select count(*) from orders where buyer = u.id)",
     ] {
         // All pairs would be 320,000.
-        let mut frugal = Cluster::new(Settings { work: 10_000, ..Settings::default() });
-        reply(&mut frugal, &format!("{SHOP}; {text}"));
+        let mut limited = Cluster::new(Settings { work_limit: 10_000, ..Settings::default() });
+        reply(&mut limited, &format!("{SHOP}; {text}"));
     }
     reply(&mut shop, "alter table users shard by range (age) at (10, 20)");
     assert_eq!(shop.gateway().sizes("users"), Some(&[80, 80, 240, 0, 0, 0, 0, 0][..]));
@@ -142,7 +142,7 @@ fn analyze_names_the_shards_that_the_plan_named() {
 }
 
 #[test]
-fn rows_stay_apart_when_their_serial_key_is_dropped() {
+fn row_ids_stay_unique_after_dropping_serial_key() {
     let text = "create table t (id serial primary key, a int) shard by hash (a); insert into t (a) values (7);
         update t set id = 2; alter table t drop id; insert into t values (7)";
     assert_eq!(rows(&mut cluster(3, text), "table t"), ["7", "7"]);

@@ -1,7 +1,7 @@
 //! Pruning and co-location with composite keys, subpartitions, partial indexes and rewrites.
 
 use shardlab_sql::Cluster;
-use shardlab_sql::adopt::adopt;
+use shardlab_sql::schema_import::import_schema;
 use shardlab_testkit_sql::{cluster, reply, rows};
 
 /// Six shards with a table of all pairs of digits.
@@ -16,10 +16,10 @@ fn grid(by: &str) -> Cluster {
 }
 
 const RANGES: &str = "range (a, b) at ((2), (4, 3), (4, 7), (5), (8))";
-const LEVELS: &str = "list (a) in ((0, 1), (2)) subpartition by hash (b) subpartitions 2";
+const SUBPARTITIONS: &str = "list (a) in ((0, 1), (2)) subpartition by hash (b) subpartitions 2";
 
 #[test]
-fn conditions_spare_the_shards_that_they_can() {
+fn predicates_prune_shards() {
     for (by, filter, count, shards) in [
         ("hash (a, b)", "b = 2 and a = 1", 1, 1),
         ("hash (a, b)", "(a, b) = (1, 2)", 1, 1),
@@ -33,9 +33,9 @@ fn conditions_spare_the_shards_that_they_can() {
         (RANGES, "a in (4, 9) and b = 5", 2, 2),
         (RANGES, "a = 4 and b = 0 or a = 4 and b = 9", 2, 2),
         (RANGES, "b = 5", 10, 6),
-        (LEVELS, "a = 2", 10, 2),
-        (LEVELS, "b = 2", 10, 3),
-        (LEVELS, "a in (0, 1) and b = 2", 2, 1),
+        (SUBPARTITIONS, "a = 2", 10, 2),
+        (SUBPARTITIONS, "b = 2", 10, 3),
+        (SUBPARTITIONS, "a in (0, 1) and b = 2", 2, 1),
     ] {
         let mut cluster = grid(by);
         // A cached plan must not reuse its target shards.
@@ -51,7 +51,7 @@ fn conditions_spare_the_shards_that_they_can() {
 
 #[test]
 fn colocated_tables_are_joined_in_place_on_the_whole_key() {
-    for by in ["hash (a, b)", "ring (a, b)", RANGES, LEVELS] {
+    for by in ["hash (a, b)", "ring (a, b)", RANGES, SUBPARTITIONS] {
         let mut cluster = grid(by);
         reply(
             &mut cluster,
@@ -70,8 +70,8 @@ fn colocated_tables_are_joined_in_place_on_the_whole_key() {
 }
 
 #[test]
-fn keys_that_make_no_sense_are_refused() {
-    for (by, said) in [
+fn invalid_shard_keys_are_rejected() {
+    for (by, expected) in [
         ("(x) colocate with t", "does not match HASH (a, b) of t"),
         ("(x, s) colocate with t", "does not match"),
         ("list (x, s) in ((1))", "one column"),
@@ -81,10 +81,10 @@ fn keys_that_make_no_sense_are_refused() {
         ("reference subpartition by hash (s) subpartitions 2", "both levels"),
         ("hash (x, s); alter table u drop s", "is the shard key"),
     ] {
-        let problem = grid("hash (a, b)")
+        let error = grid("hash (a, b)")
             .run(&format!("create table u (x int, s text) shard by {by}"))
             .expect_err(by);
-        assert!(problem.message.contains(said), "{by}: {}", problem.message);
+        assert!(error.message.contains(expected), "{by}: {}", error.message);
     }
 }
 
@@ -108,12 +108,12 @@ fn a_partial_index_is_read_only_if_it_has_all_rows_of_a_query() {
 
 #[test]
 fn a_dump_keeps_its_partial_indexes_and_zones() {
-    let adopted = adopt(
+    let imported = import_schema(
         "CREATE TABLE public.u (mail text, gone timestamp with time zone);
         CREATE UNIQUE INDEX live ON public.u USING btree (mail) WHERE (gone IS NULL);",
     );
-    assert!(adopted.left.is_empty(), "{:?}", adopted.left);
-    let mut cluster = cluster(3, &adopted.text);
+    assert!(imported.warnings.is_empty(), "{:?}", imported.warnings);
+    let mut cluster = cluster(3, &imported.sql);
     let insert = "insert into u values ('a', '2024-01-01 02:00+02'), ('a', null) returning gone";
     assert_eq!(rows(&mut cluster, insert), ["2024-01-01 00:00:00+00", ""]);
     assert!(cluster.run(insert).is_err());

@@ -1,28 +1,28 @@
 //! The LSM block cache.
 
-use super::files::Place;
+use super::files::BlockAddr;
 use alloc::collections::BTreeMap;
 
 #[derive(Clone, Debug)]
 struct Slot<V> {
     value: V,
     bytes: u64,
-    used: bool,
+    referenced: bool,
 }
 
 /// A cache with CLOCK eviction and a capacity in bytes.
 #[derive(Clone, Debug)]
-pub struct Cache<V> {
-    slots: BTreeMap<Place, Slot<V>>,
-    hand: Place,
+pub struct BlockCache<V> {
+    slots: BTreeMap<BlockAddr, Slot<V>>,
+    hand: BlockAddr,
     bytes: u64,
-    room: u64,
+    capacity: u64,
 }
 
-impl<V> Cache<V> {
+impl<V> BlockCache<V> {
     #[must_use]
-    pub fn new(room: u64) -> Self {
-        Self { slots: BTreeMap::new(), hand: Place::default(), bytes: 0, room }
+    pub fn new(capacity: u64) -> Self {
+        Self { slots: BTreeMap::new(), hand: BlockAddr::default(), bytes: 0, capacity }
     }
 
     #[must_use]
@@ -30,42 +30,42 @@ impl<V> Cache<V> {
         self.bytes
     }
 
-    pub fn get(&mut self, place: Place) -> Option<&V> {
-        let slot = self.slots.get_mut(&place)?;
-        slot.used = true;
+    pub fn get(&mut self, addr: BlockAddr) -> Option<&V> {
+        let slot = self.slots.get_mut(&addr)?;
+        slot.referenced = true;
         Some(&slot.value)
     }
 
-    pub fn put(&mut self, place: Place, value: V, bytes: u64) {
-        let before = self.slots.insert(place, Slot { value, bytes, used: true });
+    pub fn put(&mut self, addr: BlockAddr, value: V, bytes: u64) {
+        let before = self.slots.insert(addr, Slot { value, bytes, referenced: true });
         self.bytes += bytes;
         self.bytes -= before.map_or(0, |slot| slot.bytes);
-        while self.bytes > self.room && self.slots.len() > 1 {
+        while self.bytes > self.capacity && self.slots.len() > 1 {
             let next =
                 self.slots.range(self.hand..).next().or_else(|| self.slots.first_key_value());
             let Some((&at, _)) = next else { return };
-            self.hand = Place { block: at.block.wrapping_add(1), ..at };
-            let goes = match self.slots.get_mut(&at) {
-                Some(slot) => !core::mem::take(&mut slot.used) && at != place,
+            self.hand = BlockAddr { block: at.block.wrapping_add(1), ..at };
+            let should_evict = match self.slots.get_mut(&at) {
+                Some(slot) => !core::mem::take(&mut slot.referenced) && at != addr,
                 None => false,
             };
-            if goes {
-                self.forget(at);
+            if should_evict {
+                self.evict(at);
             }
         }
     }
 
-    fn forget(&mut self, place: Place) {
-        self.bytes -= self.slots.remove(&place).map_or(0, |slot| slot.bytes);
+    fn evict(&mut self, addr: BlockAddr) {
+        self.bytes -= self.slots.remove(&addr).map_or(0, |slot| slot.bytes);
     }
 
-    pub fn forget_file(&mut self, file: u32) {
-        let next = |slots: &BTreeMap<Place, Slot<V>>| {
-            let first = slots.range(Place { file, block: 0 }..).next().map(|(place, _)| *place);
-            first.filter(|place| place.file == file)
+    pub fn evict_file(&mut self, file: u32) {
+        let next = |slots: &BTreeMap<BlockAddr, Slot<V>>| {
+            let first = slots.range(BlockAddr { file, block: 0 }..).next().map(|(addr, _)| *addr);
+            first.filter(|addr| addr.file == file)
         };
-        while let Some(place) = next(&self.slots) {
-            self.forget(place);
+        while let Some(addr) = next(&self.slots) {
+            self.evict(addr);
         }
     }
 }

@@ -1,15 +1,15 @@
 //! The common interface of the disk engines.
 
-use super::entry::{Entry, Key, newest};
-use super::files::{Block, Change, Files, Read};
-use super::log::Log;
+use super::entry::{Entry, Key, sort_and_keep_newest};
+use super::files::{Block, BlockRead, FileChange, Files};
+use super::wal::Wal;
 use super::{Btree, Lsm, btree, lsm};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Op {
+pub enum StorageOp {
     Get(Key),
     /// Key and value length in bytes.
     Put(Key, u32),
@@ -18,7 +18,7 @@ pub enum Op {
     Scan(Key, u32),
 }
 
-impl Op {
+impl StorageOp {
     /// The key that it is about, or begins with.
     #[must_use]
     pub fn key(self) -> Key {
@@ -28,162 +28,162 @@ impl Op {
     }
 
     #[must_use]
-    pub fn writes(self) -> bool {
+    pub fn is_write(self) -> bool {
         matches!(self, Self::Put(..) | Self::Delete(_))
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum StorageResponse {
     Found(Option<Entry>),
     /// The write is durable.
     Written(Entry),
     Scanned(Vec<Entry>),
 }
 
-tagged!(Answer { 0 Found(a), 1 Written(a), 2 Scanned(a) });
+tagged!(StorageResponse { 0 Found(a), 1 Written(a), 2 Scanned(a) });
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Cost {
-    pub looked: u32,
+pub struct IoCost {
+    pub blocks_accessed: u32,
     /// Accesses that missed the cache.
-    pub fetched: u32,
+    pub blocks_read: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Work {
+pub enum BackgroundEvent {
     /// A write stall began.
     Stalled,
     Resumed,
     /// Bytes written by a memtable flush.
     Flushed(u64),
     /// Source level and input bytes.
-    Compacts(u32, u64),
+    CompactionStarted(u32, u64),
     /// Source level and output bytes.
     Compacted(u32, u64),
     /// Number of pages.
-    Checkpoints(u32),
+    CheckpointStarted(u32),
     /// Number of pages.
     Checkpointed(u32),
 }
 
-tagged!(Work {
+tagged!(BackgroundEvent {
     0 Stalled,
     1 Resumed,
     2 Flushed(a),
-    3 Compacts(a, b),
+    3 CompactionStarted(a, b),
     4 Compacted(a, b),
-    5 Checkpoints(a),
+    5 CheckpointStarted(a),
     6 Checkpointed(a),
 });
 
 /// Output of one engine call. The caller applies `changes` in order and calls `on_write_complete`
 /// once per non-empty batch, in FIFO order, when it is durable.
 #[derive(Clone, Debug, Default)]
-pub struct Out {
-    pub changes: Vec<Change>,
-    pub reads: Vec<Read>,
+pub struct EngineOutput {
+    pub changes: Vec<FileChange>,
+    pub reads: Vec<BlockRead>,
     /// Completed operations by ID.
-    pub answers: Vec<(u32, Answer, Cost)>,
-    pub work: Vec<Work>,
+    pub responses: Vec<(u32, StorageResponse, IoCost)>,
+    pub events: Vec<BackgroundEvent>,
 }
 
 /// Planted bugs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Mistakes {
+pub struct StorageBugs {
     /// A write is acknowledged before its log record is on the disk.
     pub early_ack: bool,
-    pub blind_filter: bool,
+    pub filter_omits_tombstones: bool,
     /// Compaction drops tombstones that still shadow older values.
-    pub early_drop: bool,
+    pub early_tombstone_drop: bool,
     /// The manifest references an SSTable before it is written.
     pub early_manifest: bool,
     /// Pages are overwritten without a journal copy.
     pub no_journal: bool,
     /// The WAL is truncated before its data is flushed.
-    pub early_cut: bool,
+    pub early_wal_truncation: bool,
     /// Versions are collected though an open snapshot still reads them.
-    pub early_collect: bool,
+    pub early_gc: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Setting {
-    Lsm(lsm::Setting),
-    Btree(btree::Setting),
+pub enum EngineConfig {
+    Lsm(lsm::LsmConfig),
+    Btree(btree::BtreeConfig),
 }
 
 #[derive(Clone, Debug)]
-pub enum Engine {
+pub enum DiskEngine {
     Lsm(Box<Lsm>),
     Btree(Box<Btree>),
 }
 
-impl Engine {
+impl DiskEngine {
     /// Recovers an engine; also returns the number of bytes read.
     #[must_use]
-    pub fn open(setting: Setting, mistakes: Mistakes, files: &Files) -> (Self, u64) {
-        match setting {
-            Setting::Lsm(setting) => {
-                let (lsm, read) = Lsm::open(setting, mistakes, files);
+    pub fn open(config: EngineConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
+        match config {
+            EngineConfig::Lsm(config) => {
+                let (lsm, read) = Lsm::open(config, bugs, files);
                 (Self::Lsm(Box::new(lsm)), read)
             }
-            Setting::Btree(setting) => {
-                let (tree, read) = Btree::open(setting, mistakes, files);
+            EngineConfig::Btree(config) => {
+                let (tree, read) = Btree::open(config, bugs, files);
                 (Self::Btree(Box::new(tree)), read)
             }
         }
     }
 
     /// Starts an operation. `op_id` identifies the response and may be reused after it.
-    pub fn ask(&mut self, ticket: u32, op: Op, out: &mut Out) {
+    pub fn submit(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
         match self {
-            Self::Lsm(it) => it.ask(ticket, op, out),
-            Self::Btree(it) => it.ask(ticket, op, out),
+            Self::Lsm(it) => it.submit(op_id, op, out),
+            Self::Btree(it) => it.submit(op_id, op, out),
         }
     }
 
-    pub fn fetched(&mut self, id: u32, blocks: &[Block], out: &mut Out) {
+    pub fn on_read_complete(&mut self, id: u32, blocks: &[Block], out: &mut EngineOutput) {
         match self {
-            Self::Lsm(it) => it.fetched(id, blocks, out),
-            Self::Btree(it) => it.fetched(id, blocks, out),
+            Self::Lsm(it) => it.on_read_complete(id, blocks, out),
+            Self::Btree(it) => it.on_read_complete(id, blocks, out),
         }
     }
 
     /// Reports that the oldest in-flight batch is durable.
-    pub fn landed(&mut self, out: &mut Out) {
+    pub fn on_write_complete(&mut self, out: &mut EngineOutput) {
         match self {
-            Self::Lsm(it) => it.landed(out),
-            Self::Btree(it) => it.landed(out),
+            Self::Lsm(it) => it.on_write_complete(out),
+            Self::Btree(it) => it.on_write_complete(out),
         }
     }
 }
 
 /// The newest recoverable entry of each key, including tombstones still in the WAL.
 #[must_use]
-pub fn contents(setting: Setting, files: &Files) -> Vec<Entry> {
-    let (mut engine, _) = Engine::open(setting, Mistakes::default(), files);
-    let (mut found, _) = Log::recover(files, 0);
+pub fn contents(config: EngineConfig, files: &Files) -> Vec<Entry> {
+    let (mut engine, _) = DiskEngine::open(config, StorageBugs::default(), files);
+    let (mut found, _) = Wal::recover(files, 0);
     found.retain(|entry| entry.len.is_none());
     let mut next = Some(0);
     while let Some(from) = next {
-        let mut out = Out::default();
-        engine.ask(0, Op::Scan(from, PART), &mut out);
+        let mut out = EngineOutput::default();
+        engine.submit(0, StorageOp::Scan(from, SCAN_BATCH), &mut out);
         next = None;
         // The engine is discarded, so its writes are ignored.
-        while out.answers.is_empty() && !out.reads.is_empty() {
+        while out.responses.is_empty() && !out.reads.is_empty() {
             for read in core::mem::take(&mut out.reads) {
-                engine.fetched(read.id, &files.read(&read), &mut out);
+                engine.on_read_complete(read.id, &files.read(&read), &mut out);
             }
         }
-        if let Some((_, Answer::Scanned(part), _)) = out.answers.pop() {
-            let is_full = part.len() == PART as usize;
-            let last = part.last().filter(|_| is_full);
+        if let Some((_, StorageResponse::Scanned(batch), _)) = out.responses.pop() {
+            let is_full = batch.len() == SCAN_BATCH as usize;
+            let last = batch.last().filter(|_| is_full);
             next = last.and_then(|entry| entry.key.checked_add(1));
-            found.extend(part);
+            found.extend(batch);
         }
     }
-    newest(&mut found);
+    sort_and_keep_newest(&mut found);
     found
 }
 
-const PART: u32 = 1_024;
+const SCAN_BATCH: u32 = 1_024;

@@ -27,7 +27,7 @@ pub fn bytes(entries: &[Entry]) -> u64 {
     entries.iter().map(Entry::bytes).sum()
 }
 
-pub fn newest(entries: &mut alloc::vec::Vec<Entry>) {
+pub fn sort_and_keep_newest(entries: &mut alloc::vec::Vec<Entry>) {
     entries.sort_by_key(|entry| (entry.key, u32::MAX - entry.seq));
     entries.dedup_by_key(|entry| entry.key);
 }

@@ -1,35 +1,35 @@
 //! An in-memory model of block files.
 
-use super::btree::page::{Page, TreeRoot};
+use super::btree::page::{Page, Superblock};
 use super::entry::{self, Entry};
-use super::lsm::table::{Manifest, Table};
+use super::lsm::table::{Manifest, SsTable};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Place {
+pub struct BlockAddr {
     pub file: u32,
     pub block: u32,
 }
 
 /// Holds two manifest or superblock slots, written alternately so that one always survives a torn
 /// write.
-pub const ROOTS: u32 = 0;
+pub const ROOT_FILE: u32 = 0;
 /// The file with the pages of a B-tree.
-pub const PAGES: u32 = 1;
-pub const FIRST: u32 = 2;
+pub const PAGE_FILE: u32 = 1;
+pub const FIRST_DYNAMIC_FILE: u32 = 2;
 
 #[derive(Clone, Debug)]
 pub enum Block {
-    Record(Rc<[Entry]>),
+    WalRecord(Rc<[Entry]>),
     /// A sorted SSTable data block.
     Data(Rc<[Entry]>),
     /// An SSTable footer.
-    Table(Rc<Table>),
+    Table(Rc<SsTable>),
     Manifest(Rc<Manifest>),
     Page(Rc<Page>),
-    Root(TreeRoot),
+    Root(Superblock),
     /// Unreadable after a partial write.
     Torn,
 }
@@ -38,10 +38,10 @@ impl Block {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
-            Self::Record(entries) | Self::Data(entries) => 8 + entry::bytes(entries),
-            Self::Table(table) => table.own_bytes(),
+            Self::WalRecord(entries) | Self::Data(entries) => 8 + entry::bytes(entries),
+            Self::Table(table) => table.footer_bytes(),
             Self::Manifest(manifest) => manifest.bytes(),
-            Self::Page(page) => u64::from(page.room),
+            Self::Page(page) => u64::from(page.size),
             Self::Root(_) => 32,
             Self::Torn => 0,
         }
@@ -49,13 +49,13 @@ impl Block {
 }
 
 #[derive(Clone, Debug)]
-pub enum Change {
-    Write(Place, Block),
+pub enum FileChange {
+    Write(BlockAddr, Block),
     /// A file is deleted.
     Remove(u32),
 }
 
-impl Change {
+impl FileChange {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -68,7 +68,7 @@ impl Change {
     #[must_use]
     pub fn torn(self) -> Self {
         match self {
-            Self::Write(place, _) => Self::Write(place, Block::Torn),
+            Self::Write(addr, _) => Self::Write(addr, Block::Torn),
             Self::Remove(file) => Self::Remove(file),
         }
     }
@@ -76,15 +76,15 @@ impl Change {
 
 /// Number of contiguous extents written, at least 1.
 #[must_use]
-pub fn stretches(changes: &[Change]) -> u32 {
-    let mut last: Option<Place> = None;
+pub fn count_seeks(changes: &[FileChange]) -> u32 {
+    let mut last: Option<BlockAddr> = None;
     let mut count = 0;
     for change in changes {
-        if let Change::Write(place, _) = change {
-            let follows =
-                last.is_some_and(|it| it.file == place.file && it.block + 1 == place.block);
-            count += u32::from(!follows);
-            last = Some(*place);
+        if let FileChange::Write(addr, _) = change {
+            let contiguous =
+                last.is_some_and(|it| it.file == addr.file && it.block + 1 == addr.block);
+            count += u32::from(!contiguous);
+            last = Some(*addr);
         }
     }
     count.max(1)
@@ -92,63 +92,64 @@ pub fn stretches(changes: &[Change]) -> u32 {
 
 #[derive(Clone, Debug, Default)]
 pub struct Files {
-    blocks: BTreeMap<Place, Block>,
+    blocks: BTreeMap<BlockAddr, Block>,
     bytes: u64,
 }
 
 impl Files {
-    pub fn apply(&mut self, change: Change) {
+    pub fn apply(&mut self, change: FileChange) {
         match change {
-            Change::Write(place, block) => {
+            FileChange::Write(addr, block) => {
                 self.bytes += block.bytes();
-                let before = self.blocks.insert(place, block);
+                let before = self.blocks.insert(addr, block);
                 self.bytes -= before.map_or(0, |block| block.bytes());
             }
-            Change::Remove(file) => {
-                while let Some(place) = self.first(file) {
-                    let gone = self.blocks.remove(&place);
-                    self.bytes -= gone.map_or(0, |block| block.bytes());
+            FileChange::Remove(file) => {
+                while let Some(addr) = self.first(file) {
+                    let removed = self.blocks.remove(&addr);
+                    self.bytes -= removed.map_or(0, |block| block.bytes());
                 }
             }
         }
     }
 
     /// The first block of a file that is there.
-    fn first(&self, file: u32) -> Option<Place> {
-        let (place, _) = self.blocks.range(Place { file, block: 0 }..).next()?;
-        (place.file == file).then_some(*place)
+    fn first(&self, file: u32) -> Option<BlockAddr> {
+        let (addr, _) = self.blocks.range(BlockAddr { file, block: 0 }..).next()?;
+        (addr.file == file).then_some(*addr)
     }
 
     #[must_use]
-    pub fn block(&self, place: Place) -> Option<&Block> {
-        self.blocks.get(&place)
+    pub fn block(&self, addr: BlockAddr) -> Option<&Block> {
+        self.blocks.get(&addr)
     }
 
     /// Missing blocks read as `Torn`.
     #[must_use]
-    pub fn read(&self, read: &Read) -> Vec<Block> {
-        let Place { file, block } = read.from;
-        let places = (block..block.saturating_add(read.count)).map(|block| Place { file, block });
-        places.map(|place| self.block(place).cloned().unwrap_or(Block::Torn)).collect()
+    pub fn read(&self, read: &BlockRead) -> Vec<Block> {
+        let BlockAddr { file, block } = read.from;
+        let addrs =
+            (block..block.saturating_add(read.count)).map(|block| BlockAddr { file, block });
+        addrs.map(|addr| self.block(addr).cloned().unwrap_or(Block::Torn)).collect()
     }
 
     #[must_use]
-    pub fn numbers(&self) -> Vec<u32> {
-        let mut numbers = Vec::new();
+    pub fn file_ids(&self) -> Vec<u32> {
+        let mut file_ids = Vec::new();
         let mut next = Some(0);
         while let Some(from) = next {
-            let first = self.blocks.range(Place { file: from, block: 0 }..).next();
-            next = first.and_then(|(place, _)| {
-                numbers.push(place.file);
-                place.file.checked_add(1)
+            let first = self.blocks.range(BlockAddr { file: from, block: 0 }..).next();
+            next = first.and_then(|(addr, _)| {
+                file_ids.push(addr.file);
+                addr.file.checked_add(1)
             });
         }
-        numbers
+        file_ids
     }
 
     /// The blocks of a file from its start up to the first that is missing or torn.
-    pub fn whole(&self, file: u32) -> impl Iterator<Item = &Block> {
-        let all = (0..).map_while(move |block| self.block(Place { file, block }));
+    pub fn intact_prefix(&self, file: u32) -> impl Iterator<Item = &Block> {
+        let all = (0..).map_while(move |block| self.block(BlockAddr { file, block }));
         all.take_while(|block| !matches!(block, Block::Torn))
     }
 
@@ -159,10 +160,10 @@ impl Files {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Read {
+pub struct BlockRead {
     /// Passed back to the engine on completion.
     pub id: u32,
-    pub from: Place,
+    pub from: BlockAddr,
     pub count: u32,
     /// Estimated size.
     pub bytes: u64,

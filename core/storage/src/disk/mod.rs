@@ -12,14 +12,17 @@ pub mod cache;
 pub mod engine;
 pub mod entry;
 pub mod files;
-pub mod log;
 pub mod lsm;
 #[cfg(test)]
 pub(super) mod tests;
 pub mod wait;
+pub mod wal;
 
 pub use btree::Btree;
-pub use engine::{Answer, Cost, Engine, Mistakes, Op, Out, Setting, Work};
+pub use engine::{
+    BackgroundEvent, DiskEngine, EngineConfig, EngineOutput, IoCost, StorageBugs, StorageOp,
+    StorageResponse,
+};
 pub use entry::{Entry, Key};
-pub use files::{Block, Change, Files, Place, Read};
+pub use files::{Block, BlockAddr, BlockRead, FileChange, Files};
 pub use lsm::Lsm;

@@ -1,8 +1,8 @@
 //! Operations that wait for blocks from the disk.
 
-use super::engine::{Cost, Op};
+use super::engine::{IoCost, StorageOp};
 use super::entry::{Entry, Key};
-use super::files::{Place, Read};
+use super::files::{BlockAddr, BlockRead};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -10,50 +10,56 @@ use alloc::vec::Vec;
 /// An operation that is not done yet.
 #[derive(Clone, Debug)]
 pub struct Task {
-    pub ticket: u32,
-    pub op: Op,
-    pub cost: Cost,
+    pub op_id: u32,
+    pub op: StorageOp,
+    pub cost: IoCost,
     /// Scan results so far.
     pub found: Vec<Entry>,
     /// Resume key of a scan.
     pub next: Key,
     /// Immutable blocks already read, pinned against cache eviction.
-    pub held: Vec<(Place, Rc<[Entry]>)>,
+    pub pinned: Vec<(BlockAddr, Rc<[Entry]>)>,
 }
 
 impl Task {
     #[must_use]
-    pub fn new(ticket: u32, op: Op) -> Self {
-        let (found, held) = (Vec::new(), Vec::new());
-        Self { ticket, op, cost: Cost::default(), found, next: op.key(), held }
+    pub fn new(op_id: u32, op: StorageOp) -> Self {
+        let (found, pinned) = (Vec::new(), Vec::new());
+        Self { op_id, op, cost: IoCost::default(), found, next: op.key(), pinned }
     }
 }
 
 /// In-flight reads; requests for the same block are coalesced.
 #[derive(Clone, Debug, Default)]
-pub struct Waiting {
-    tasks: BTreeMap<u32, (Place, Vec<Task>)>,
+pub struct PendingReads {
+    tasks: BTreeMap<u32, (BlockAddr, Vec<Task>)>,
     next: u32,
 }
 
-impl Waiting {
-    pub fn number(&mut self) -> u32 {
+impl PendingReads {
+    pub fn next_read_id(&mut self) -> u32 {
         self.next = self.next.wrapping_add(1);
         self.next
     }
 
-    pub fn wait(&mut self, mut task: Task, place: Place, bytes: u64, reads: &mut Vec<Read>) {
-        task.cost.fetched += 1;
-        if let Some((_, tasks)) = self.tasks.values_mut().find(|(known, _)| *known == place) {
+    pub fn wait(
+        &mut self,
+        mut task: Task,
+        addr: BlockAddr,
+        bytes: u64,
+        reads: &mut Vec<BlockRead>,
+    ) {
+        task.cost.blocks_read += 1;
+        if let Some((_, tasks)) = self.tasks.values_mut().find(|(pending, _)| *pending == addr) {
             tasks.push(task);
             return;
         }
-        let id = self.number();
-        reads.push(Read { id, from: place, count: 1, bytes });
-        self.tasks.insert(id, (place, Vec::from([task])));
+        let id = self.next_read_id();
+        reads.push(BlockRead { id, from: addr, count: 1, bytes });
+        self.tasks.insert(id, (addr, Vec::from([task])));
     }
 
-    pub fn take(&mut self, id: u32) -> Option<(Place, Vec<Task>)> {
+    pub fn take(&mut self, id: u32) -> Option<(BlockAddr, Vec<Task>)> {
         self.tasks.remove(&id)
     }
 }

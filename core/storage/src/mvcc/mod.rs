@@ -7,7 +7,7 @@
 //!
 //! **Invariant:** reads at a timestamp are repeatable while a snapshot at or below it is open.
 
-mod collect;
+mod gc;
 mod key;
 mod read;
 #[cfg(test)]
@@ -15,24 +15,26 @@ mod tests;
 
 pub use key::Timestamp;
 
-use super::disk::{Answer, Block, Cost, Engine, Entry, Key, Mistakes, Op, Out};
+use super::disk::{
+    Block, DiskEngine, EngineOutput, Entry, IoCost, Key, StorageBugs, StorageOp, StorageResponse,
+};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use read::Reading;
+use read::SnapshotRead;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum MvccError {
     /// A read below the watermark, or a write that is not above all others.
     TooOld,
     /// A read above the last acknowledged write, or a write beyond the last timestamp.
     TooNew,
     /// The key leaves no room for a timestamp.
-    Key,
+    KeyOutOfRange,
 }
 
 #[derive(Clone, Debug)]
 enum Task {
-    Read(Reading),
+    Read(SnapshotRead),
     Write(Timestamp),
     Sweep(Key),
     Remove(Key),
@@ -44,19 +46,19 @@ pub struct Mvcc {
     /// The timestamp of the last acknowledged write.
     now: Timestamp,
     /// Versions that were replaced up to this timestamp may be gone.
-    collected: Timestamp,
+    gc_watermark: Timestamp,
     snapshots: Vec<Timestamp>,
     /// Unacknowledged writes, oldest first: operation ID, version, and cost once durable.
-    writes: VecDeque<(u32, Entry, Option<Cost>)>,
+    writes: VecDeque<(u32, Entry, Option<IoCost>)>,
     /// Acknowledged writes above the watermark.
     written: VecDeque<(Timestamp, Key)>,
-    due: BTreeMap<Key, ()>,
+    gc_pending: BTreeMap<Key, ()>,
     cursor: Key,
     /// Outstanding operations per key being swept.
     sweeps: BTreeMap<Key, u32>,
     tasks: BTreeMap<u32, Task>,
-    tickets: u32,
-    orders: VecDeque<(u32, Op)>,
+    last_op_id: u32,
+    queued_ops: VecDeque<(u32, StorageOp)>,
     /// Number of engine batches combined into each in-flight batch.
     batches: VecDeque<u32>,
     versions: u64,
@@ -67,19 +69,19 @@ pub struct Mvcc {
 impl Mvcc {
     /// Recovers from an engine's contents; also returns each key's newest version.
     #[must_use]
-    pub fn open(contents: &[Entry], mistakes: Mistakes) -> (Self, Vec<Entry>) {
-        let mut mvcc = Self { ignores_snapshots: mistakes.early_collect, ..Self::default() };
+    pub fn open(contents: &[Entry], bugs: StorageBugs) -> (Self, Vec<Entry>) {
+        let mut mvcc = Self { ignores_snapshots: bugs.early_gc, ..Self::default() };
         let mut newest: Vec<Entry> = Vec::new();
         for version in contents.iter().filter(|it| it.len.is_some()).map(key::decode) {
             mvcc.now = mvcc.now.max(version.seq);
             mvcc.versions += 1;
             let is_newest = newest.last().is_none_or(|last| last.key != version.key);
             if !is_newest || version.len.is_none() {
-                mvcc.due.insert(version.key, ());
+                mvcc.gc_pending.insert(version.key, ());
             }
             newest.extend(is_newest.then_some(version));
         }
-        mvcc.collected = mvcc.now;
+        mvcc.gc_watermark = mvcc.now;
         (mvcc, newest)
     }
 
@@ -102,129 +104,149 @@ impl Mvcc {
     }
 
     /// Closes a snapshot; what only it could see is collected.
-    pub fn release(&mut self, engine: &mut Engine, snapshot: Timestamp) -> Out {
+    pub fn release(&mut self, engine: &mut DiskEngine, snapshot: Timestamp) -> EngineOutput {
         if let Some(at) = self.snapshots.iter().position(|it| *it == snapshot) {
             self.snapshots.swap_remove(at);
         }
-        self.run(engine, 0, Out::default())
+        self.run(engine, 0, EngineOutput::default())
     }
 
     /// Starts an operation. Without `at`, reads see all acknowledged writes and writes take the
     /// next timestamp.
-    pub fn ask(
+    pub fn submit(
         &mut self,
-        engine: &mut Engine,
-        ticket: u32,
-        op: Op,
+        engine: &mut DiskEngine,
+        op_id: u32,
+        op: StorageOp,
         at: Option<Timestamp>,
-    ) -> Result<Out, Refusal> {
+    ) -> Result<EngineOutput, MvccError> {
         match op {
-            _ if op.key() > key::KEY_MAX => Err(Refusal::Key),
-            Op::Get(key) => self.read(Reading::new(ticket, key, None, at.unwrap_or(self.now))),
-            Op::Scan(key, count) => {
-                self.read(Reading::new(ticket, key, Some(count), at.unwrap_or(self.now)))
+            _ if op.key() > key::KEY_MAX => Err(MvccError::KeyOutOfRange),
+            StorageOp::Get(key) => {
+                self.read(SnapshotRead::new(op_id, key, None, at.unwrap_or(self.now)))
             }
-            Op::Put(key, len) => self.write(ticket, key, Some(len), at),
-            Op::Delete(key) => self.write(ticket, key, None, at),
+            StorageOp::Scan(key, count) => {
+                self.read(SnapshotRead::new(op_id, key, Some(count), at.unwrap_or(self.now)))
+            }
+            StorageOp::Put(key, len) => self.write(op_id, key, Some(len), at),
+            StorageOp::Delete(key) => self.write(op_id, key, None, at),
         }?;
-        Ok(self.run(engine, 0, Out::default()))
+        Ok(self.run(engine, 0, EngineOutput::default()))
     }
 
-    pub fn fetched(&mut self, engine: &mut Engine, id: u32, blocks: &[Block]) -> Out {
-        let mut said = Out::default();
-        engine.fetched(id, blocks, &mut said);
-        self.run(engine, 0, said)
+    pub fn on_read_complete(
+        &mut self,
+        engine: &mut DiskEngine,
+        id: u32,
+        blocks: &[Block],
+    ) -> EngineOutput {
+        let mut engine_out = EngineOutput::default();
+        engine.on_read_complete(id, blocks, &mut engine_out);
+        self.run(engine, 0, engine_out)
     }
 
-    pub fn landed(&mut self, engine: &mut Engine) -> Out {
-        let landed = self.batches.pop_front().unwrap_or(0);
-        self.run(engine, landed, Out::default())
+    pub fn on_write_complete(&mut self, engine: &mut DiskEngine) -> EngineOutput {
+        let completed = self.batches.pop_front().unwrap_or(0);
+        self.run(engine, completed, EngineOutput::default())
     }
 
-    fn read(&mut self, reading: Reading) -> Result<(), Refusal> {
+    fn read(&mut self, reading: SnapshotRead) -> Result<(), MvccError> {
         if reading.at > self.now {
-            return Err(Refusal::TooNew);
+            return Err(MvccError::TooNew);
         }
-        if reading.at < self.collected && !self.ignores_snapshots {
-            return Err(Refusal::TooOld);
+        if reading.at < self.gc_watermark && !self.ignores_snapshots {
+            return Err(MvccError::TooOld);
         }
-        self.order(reading.op(), Task::Read(reading));
+        self.enqueue(reading.next_op(), Task::Read(reading));
         Ok(())
     }
 
     fn write(
         &mut self,
-        ticket: u32,
+        op_id: u32,
         key: Key,
         len: Option<u32>,
         at: Option<Timestamp>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), MvccError> {
         let last = self.writes.back().map_or(self.now, |(_, version, _)| version.seq);
         let seq = match at.unwrap_or(last + 1) {
-            at if at <= last => return Err(Refusal::TooOld),
-            at if at > key::LAST => return Err(Refusal::TooNew),
+            at if at <= last => return Err(MvccError::TooOld),
+            at if at > key::MAX_TIMESTAMP => return Err(MvccError::TooNew),
             at => at,
         };
         let version = Entry { key, seq, len };
-        self.writes.push_back((ticket, version, None));
-        self.order(Op::Put(key::encode(&version), len.unwrap_or(0)), Task::Write(seq));
+        self.writes.push_back((op_id, version, None));
+        self.enqueue(StorageOp::Put(key::encode(&version), len.unwrap_or(0)), Task::Write(seq));
         Ok(())
     }
 
-    fn order(&mut self, op: Op, task: Task) {
-        self.tickets = self.tickets.wrapping_add(1);
-        self.tasks.insert(self.tickets, task);
-        self.orders.push_back((self.tickets, op));
+    fn enqueue(&mut self, op: StorageOp, task: Task) {
+        self.last_op_id = self.last_op_id.wrapping_add(1);
+        self.tasks.insert(self.last_op_id, task);
+        self.queued_ops.push_back((self.last_op_id, op));
     }
 
     /// Reports `completed` batches and drives the engine until all work is blocked on I/O.
-    fn run(&mut self, engine: &mut Engine, mut landed: u32, mut said: Out) -> Out {
-        let (mut out, mut batches) = (Out::default(), 0);
+    fn run(
+        &mut self,
+        engine: &mut DiskEngine,
+        mut completed: u32,
+        mut engine_out: EngineOutput,
+    ) -> EngineOutput {
+        let (mut out, mut batches) = (EngineOutput::default(), 0);
         loop {
-            batches += u32::from(!said.changes.is_empty());
-            out.changes.append(&mut said.changes);
-            out.reads.append(&mut said.reads);
-            out.work.append(&mut said.work);
-            for (ticket, answer, cost) in said.answers.drain(..) {
-                self.answered(ticket, &answer, cost, &mut out);
+            batches += u32::from(!engine_out.changes.is_empty());
+            out.changes.append(&mut engine_out.changes);
+            out.reads.append(&mut engine_out.reads);
+            out.events.append(&mut engine_out.events);
+            for (op_id, answer, cost) in engine_out.responses.drain(..) {
+                self.on_response(op_id, &answer, cost, &mut out);
             }
-            if landed > 0 {
-                landed -= 1;
-                engine.landed(&mut said);
+            if completed > 0 {
+                completed -= 1;
+                engine.on_write_complete(&mut engine_out);
                 continue;
             }
-            if self.orders.is_empty() {
-                self.collect();
+            if self.queued_ops.is_empty() {
+                self.collect_garbage();
             }
-            let Some((ticket, op)) = self.orders.pop_front() else { break };
-            engine.ask(ticket, op, &mut said);
+            let Some((op_id, op)) = self.queued_ops.pop_front() else { break };
+            engine.submit(op_id, op, &mut engine_out);
         }
         self.batches.extend((batches > 0).then_some(batches));
         out
     }
 
-    fn answered(&mut self, ticket: u32, answer: &Answer, cost: Cost, out: &mut Out) {
-        let entries = if let Answer::Scanned(entries) = answer { &entries[..] } else { &[] };
-        match self.tasks.remove(&ticket) {
-            Some(Task::Read(mut reading)) => match reading.take(entries, cost) {
-                Some(answer) => out.answers.push((reading.ticket, answer, reading.cost)),
-                None => self.order(reading.op(), Task::Read(reading)),
+    fn on_response(
+        &mut self,
+        op_id: u32,
+        answer: &StorageResponse,
+        cost: IoCost,
+        out: &mut EngineOutput,
+    ) {
+        let entries =
+            if let StorageResponse::Scanned(entries) = answer { &entries[..] } else { &[] };
+        match self.tasks.remove(&op_id) {
+            Some(Task::Read(mut reading)) => match reading.consume(entries, cost) {
+                Some(answer) => out.responses.push((reading.op_id, answer, reading.cost)),
+                None => self.enqueue(reading.next_op(), Task::Read(reading)),
             },
             Some(Task::Write(at)) => {
-                if let Some((.., safe)) = self.writes.iter_mut().find(|(_, it, _)| it.seq == at) {
-                    *safe = Some(cost);
+                if let Some((.., durable)) = self.writes.iter_mut().find(|(_, it, _)| it.seq == at)
+                {
+                    *durable = Some(cost);
                 }
-                while let Some(&(ticket, version, Some(cost))) = self.writes.front() {
+                while let Some(&(op_id, version, Some(cost))) = self.writes.front() {
                     self.writes.pop_front();
                     (self.now, self.versions) = (version.seq, self.versions + 1);
                     self.written.push_back((version.seq, version.key));
-                    out.answers.push((ticket, Answer::Written(version), cost));
+                    out.responses.push((op_id, StorageResponse::Written(version), cost));
                 }
             }
             Some(Task::Sweep(key)) => self.sweep(key, entries),
             Some(Task::Remove(key)) => {
                 self.versions = self.versions.saturating_sub(1);
-                self.swept(key);
+                self.finish_sweep_op(key);
             }
             None => {}
         }

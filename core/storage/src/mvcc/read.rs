@@ -1,49 +1,49 @@
 //! Snapshot reads: the newest version of each key at or below a timestamp.
 
-use super::key::{Timestamp, decode, seek};
-use crate::disk::{Answer, Cost, Entry, Key, Op};
+use super::key::{Timestamp, decode, seek_key};
+use crate::disk::{Entry, IoCost, Key, StorageOp, StorageResponse};
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug)]
-pub(super) struct Reading {
-    pub(super) ticket: u32,
+pub(super) struct SnapshotRead {
+    pub(super) op_id: u32,
     pub(super) at: Timestamp,
-    pub(super) cost: Cost,
+    pub(super) cost: IoCost,
     /// `None` for a point read.
-    count: Option<u32>,
+    limit: Option<u32>,
     /// The first key whose version is not known yet.
     next: Key,
     found: Vec<Entry>,
 }
 
-impl Reading {
-    pub(super) fn new(ticket: u32, next: Key, count: Option<u32>, at: Timestamp) -> Self {
-        Self { ticket, at, cost: Cost::default(), count, next, found: Vec::new() }
+impl SnapshotRead {
+    pub(super) fn new(op_id: u32, next: Key, limit: Option<u32>, at: Timestamp) -> Self {
+        Self { op_id, at, cost: IoCost::default(), limit, next, found: Vec::new() }
     }
 
-    pub(super) fn op(&self) -> Op {
-        Op::Scan(seek(self.next, self.at), self.count.unwrap_or(1))
+    pub(super) fn next_op(&self) -> StorageOp {
+        StorageOp::Scan(seek_key(self.next, self.at), self.limit.unwrap_or(1))
     }
 
     /// Consumes scanned entries; returns the response once complete.
-    pub(super) fn take(&mut self, entries: &[Entry], cost: Cost) -> Option<Answer> {
-        self.cost.looked += cost.looked;
-        self.cost.fetched += cost.fetched;
+    pub(super) fn consume(&mut self, entries: &[Entry], cost: IoCost) -> Option<StorageResponse> {
+        self.cost.blocks_accessed += cost.blocks_accessed;
+        self.cost.blocks_read += cost.blocks_read;
         let mut versions = entries.iter().map(decode);
-        let Some(count) = self.count.map(|it| it as usize) else {
-            return Some(Answer::Found(
+        let Some(limit) = self.limit.map(|it| it as usize) else {
+            return Some(StorageResponse::Found(
                 versions.next().filter(|it| it.key == self.next && it.len.is_some()),
             ));
         };
         for version in versions {
             if version.key >= self.next {
-                let is_seen = version.seq <= self.at;
-                self.next = version.key + Key::from(is_seen);
-                self.found.extend(Some(version).filter(|it| is_seen && it.len.is_some()));
+                let is_visible = version.seq <= self.at;
+                self.next = version.key + Key::from(is_visible);
+                self.found.extend(Some(version).filter(|it| is_visible && it.len.is_some()));
             }
         }
-        self.found.truncate(count);
-        let is_done = self.found.len() == count || entries.len() < count;
-        is_done.then(|| Answer::Scanned(core::mem::take(&mut self.found)))
+        self.found.truncate(limit);
+        let is_done = self.found.len() == limit || entries.len() < limit;
+        is_done.then(|| StorageResponse::Scanned(core::mem::take(&mut self.found)))
     }
 }

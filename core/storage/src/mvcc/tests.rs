@@ -1,10 +1,13 @@
 //! Model-based MVCC tests with crashes, and TinyKV's read cases (TX1).
 
-use super::key::{KEY_MAX, LAST, decode, encode};
-use super::{Mvcc, Refusal, Timestamp};
+use super::key::{KEY_MAX, MAX_TIMESTAMP, decode, encode};
+use super::{Mvcc, MvccError, Timestamp};
 use crate::disk::engine::contents;
-use crate::disk::tests::settings;
-use crate::disk::{Answer, Change, Engine, Entry, Files, Key, Mistakes, Op, Out, Read, Setting};
+use crate::disk::tests::configs;
+use crate::disk::{
+    BlockRead, DiskEngine, EngineConfig, EngineOutput, Entry, FileChange, Files, Key, StorageBugs,
+    StorageOp, StorageResponse,
+};
 use shardlab_base::Rng;
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
@@ -12,32 +15,43 @@ use std::vec::Vec;
 const KEYS: Key = 24;
 
 /// Checks every response against the full version history.
-struct Rig {
-    setting: Setting,
-    engine: Engine,
+struct Harness {
+    config: EngineConfig,
+    engine: DiskEngine,
     mvcc: Mvcc,
-    safe: Files,
-    seen: Files,
-    under_way: VecDeque<Vec<Change>>,
-    reads: Vec<Read>,
+    durable: Files,
+    visible: Files,
+    in_flight: VecDeque<Vec<FileChange>>,
+    reads: Vec<BlockRead>,
     /// All acknowledged versions, the oldest first.
-    list: Vec<Entry>,
+    history: Vec<Entry>,
     /// Operations without an answer, each with the timestamp at which it reads.
-    open: BTreeMap<u32, (Op, Timestamp)>,
-    last: Option<Answer>,
+    pending: BTreeMap<u32, (StorageOp, Timestamp)>,
+    last: Option<StorageResponse>,
 }
 
-impl Rig {
-    fn open(setting: Setting, safe: Files) -> Self {
-        let (engine, _) = Engine::open(setting, Mistakes::default(), &safe);
-        let (mvcc, mut list) = Mvcc::open(&contents(setting, &safe), Mistakes::default());
-        list.sort_by_key(|it| it.seq);
-        let (under_way, reads, open, last) = Default::default();
-        Self { setting, engine, mvcc, seen: safe.clone(), safe, under_way, reads, list, open, last }
+impl Harness {
+    fn open(config: EngineConfig, durable: Files) -> Self {
+        let (engine, _) = DiskEngine::open(config, StorageBugs::default(), &durable);
+        let (mvcc, mut history) = Mvcc::open(&contents(config, &durable), StorageBugs::default());
+        history.sort_by_key(|it| it.seq);
+        let (in_flight, reads, pending, last) = Default::default();
+        Self {
+            config,
+            engine,
+            mvcc,
+            visible: durable.clone(),
+            durable,
+            in_flight,
+            reads,
+            history,
+            pending,
+            last,
+        }
     }
 
-    fn naive(&self, key: Key, at: Timestamp) -> Option<Entry> {
-        self.list
+    fn model_get(&self, key: Key, at: Timestamp) -> Option<Entry> {
+        self.history
             .iter()
             .rfind(|it| it.key == key && it.seq <= at)
             .filter(|it| it.len.is_some())
@@ -45,37 +59,45 @@ impl Rig {
     }
 
     fn newest(&self) -> Timestamp {
-        self.list.last().map_or(0, |it| it.seq)
+        self.history.last().map_or(0, |it| it.seq)
     }
 
-    fn ask(&mut self, op: Op, at: Option<Timestamp>) -> Result<(), Refusal> {
-        let ticket = self.open.keys().last().map_or(0, |last| last + 1);
-        let out = self.mvcc.ask(&mut self.engine, ticket, op, at)?;
-        self.open.insert(ticket, (op, at.unwrap_or(self.newest())));
-        self.take(out);
+    fn submit(&mut self, op: StorageOp, at: Option<Timestamp>) -> Result<(), MvccError> {
+        let op_id = self.pending.keys().last().map_or(0, |last| last + 1);
+        let out = self.mvcc.submit(&mut self.engine, op_id, op, at)?;
+        self.pending.insert(op_id, (op, at.unwrap_or(self.newest())));
+        self.handle_output(out);
         Ok(())
     }
 
     fn release(&mut self, snapshot: Timestamp) {
         let out = self.mvcc.release(&mut self.engine, snapshot);
-        self.take(out);
+        self.handle_output(out);
     }
 
-    fn take(&mut self, out: Out) {
-        out.changes.iter().for_each(|change| self.seen.apply(change.clone()));
-        self.under_way.extend(Some(out.changes).filter(|it| !it.is_empty()));
+    fn handle_output(&mut self, out: EngineOutput) {
+        out.changes.iter().for_each(|change| self.visible.apply(change.clone()));
+        self.in_flight.extend(Some(out.changes).filter(|it| !it.is_empty()));
         self.reads.extend(out.reads);
-        for (ticket, answer, _) in out.answers {
-            match (self.open.remove(&ticket).expect("one answer"), &answer) {
-                ((Op::Get(key), at), _) => assert_eq!(answer, Answer::Found(self.naive(key, at))),
-                ((Op::Scan(from, count), at), _) => {
-                    let all = (from..KEYS).filter_map(|key| self.naive(key, at));
-                    assert_eq!(answer, Answer::Scanned(all.take(count as usize).collect()));
+        for (op_id, answer, _) in out.responses {
+            match (self.pending.remove(&op_id).expect("one answer"), &answer) {
+                ((StorageOp::Get(key), at), _) => {
+                    assert_eq!(answer, StorageResponse::Found(self.model_get(key, at)))
                 }
-                ((op, _), Answer::Written(it)) => {
-                    assert_eq!(op, it.len.map_or(Op::Delete(it.key), |len| Op::Put(it.key, len)));
+                ((StorageOp::Scan(from, count), at), _) => {
+                    let all = (from..KEYS).filter_map(|key| self.model_get(key, at));
+                    assert_eq!(
+                        answer,
+                        StorageResponse::Scanned(all.take(count as usize).collect())
+                    );
+                }
+                ((op, _), StorageResponse::Written(it)) => {
+                    assert_eq!(
+                        op,
+                        it.len.map_or(StorageOp::Delete(it.key), |len| StorageOp::Put(it.key, len))
+                    );
                     assert!(it.seq > self.newest());
-                    self.list.push(*it);
+                    self.history.push(*it);
                 }
                 (asked, _) => panic!("{asked:?}: {answer:?}"),
             }
@@ -85,80 +107,95 @@ impl Rig {
 
     /// Completes a read or the oldest write; false if idle.
     fn step(&mut self, rng: &mut Rng) -> bool {
-        let out = if !self.reads.is_empty() && (self.under_way.is_empty() || rng.chance(700_000)) {
+        let out = if !self.reads.is_empty() && (self.in_flight.is_empty() || rng.bernoulli(700_000))
+        {
             let read = self.reads.swap_remove(rng.below(self.reads.len() as u64) as usize);
-            self.mvcc.fetched(&mut self.engine, read.id, &self.seen.read(&read))
+            self.mvcc.on_read_complete(&mut self.engine, read.id, &self.visible.read(&read))
         } else {
-            let Some(changes) = self.under_way.pop_front() else { return false };
-            changes.into_iter().for_each(|change| self.safe.apply(change));
-            self.mvcc.landed(&mut self.engine)
+            let Some(changes) = self.in_flight.pop_front() else { return false };
+            changes.into_iter().for_each(|change| self.durable.apply(change));
+            self.mvcc.on_write_complete(&mut self.engine)
         };
-        self.take(out);
+        self.handle_output(out);
         true
     }
 
-    fn settle(&mut self) {
+    fn run_until_idle(&mut self) {
         let mut rng = Rng::derive(1, 1);
-        assert!((0..100_000).any(|_| !self.step(&mut rng)) && self.open.is_empty());
+        assert!((0..100_000).any(|_| !self.step(&mut rng)) && self.pending.is_empty());
     }
 
     /// Recovers from a crash and checks that no acknowledged version is lost.
     fn crashed(&self, rng: &mut Rng) -> Self {
-        let mut files = self.safe.clone();
-        for change in self.under_way.iter().flatten().cloned() {
+        let mut files = self.durable.clone();
+        for change in self.in_flight.iter().flatten().cloned() {
             match rng.below(3) {
                 0 => {}
                 1 => files.apply(change),
                 _ => files.apply(change.torn()),
             }
         }
-        let after = Self::open(self.setting, files);
+        let after = Self::open(self.config, files);
         for key in 0..KEYS {
-            let is_later = after.list.iter().any(|it| it.key == key && it.seq > self.newest());
-            assert!(is_later || after.naive(key, LAST) == self.naive(key, LAST), "key {key}");
+            let is_later = after.history.iter().any(|it| it.key == key && it.seq > self.newest());
+            assert!(
+                is_later
+                    || after.model_get(key, MAX_TIMESTAMP) == self.model_get(key, MAX_TIMESTAMP),
+                "key {key}"
+            );
         }
         after
     }
 }
 
 #[test]
-fn reads_are_those_of_a_list_of_versions_and_all_garbage_goes() {
-    let seeds = 0..shardlab_test_scale::count(settings().len() as u64, 12);
-    for (seed, (name, setting)) in seeds.zip(settings().into_iter().cycle()) {
-        let (mut rig, mut rng) = (Rig::open(setting, Files::default()), Rng::derive(seed, 8));
+fn reads_match_model_and_gc_completes() {
+    let seeds = 0..shardlab_test_scale::count(configs().len() as u64, 12);
+    for (seed, (name, config)) in seeds.zip(configs().into_iter().cycle()) {
+        let (mut harness, mut rng) =
+            (Harness::open(config, Files::default()), Rng::derive(seed, 8));
         let mut snapshots = Vec::new();
         for round in 1..=1_500 {
             // One key is hot, so that it has more versions than a sweep takes at once.
-            let key = if rng.chance(300_000) { 7 } else { rng.below(KEYS) };
+            let key = if rng.bernoulli(300_000) { 7 } else { rng.below(KEYS) };
             let at = snapshots.get(rng.below(3) as usize).copied();
             match rng.below(100) {
-                0..35 => rig.ask(Op::Put(key, rng.below(20) as u32), None).expect("taken"),
-                35..50 => rig.ask(Op::Delete(key), None).expect("taken"),
-                50..75 => rig.ask(Op::Get(key), at).expect("taken"),
-                75..97 => rig.ask(Op::Scan(key, rng.below(9) as u32), at).expect("taken"),
-                97 => snapshots.push(rig.mvcc.snapshot()),
+                0..35 => {
+                    harness.submit(StorageOp::Put(key, rng.below(20) as u32), None).expect("taken")
+                }
+                35..50 => harness.submit(StorageOp::Delete(key), None).expect("taken"),
+                50..75 => harness.submit(StorageOp::Get(key), at).expect("taken"),
+                75..97 => {
+                    harness.submit(StorageOp::Scan(key, rng.below(9) as u32), at).expect("taken")
+                }
+                97 => snapshots.push(harness.mvcc.snapshot()),
                 _ if snapshots.is_empty() => {}
-                _ => rig.release(snapshots.swap_remove(0)),
+                _ => harness.release(snapshots.swap_remove(0)),
             }
-            while (rig.open.len() > 8 || rng.chance(700_000)) && rig.step(&mut rng) {}
-            let after = rig.crashed(&mut rng);
+            while (harness.pending.len() > 8 || rng.bernoulli(700_000)) && harness.step(&mut rng) {}
+            let after = harness.crashed(&mut rng);
             if round % 700 == 0 {
-                (rig, snapshots) = (after, Vec::new());
+                (harness, snapshots) = (after, Vec::new());
             }
         }
-        snapshots.into_iter().for_each(|snapshot| rig.release(snapshot));
-        rig.settle();
-        let live: Vec<Entry> = (0..KEYS).filter_map(|key| rig.naive(key, LAST)).collect();
-        let left: Vec<Entry> =
-            contents(setting, &rig.safe).iter().filter(|it| it.len.is_some()).map(decode).collect();
-        assert_eq!((rig.mvcc.versions(), left), (live.len() as u64, live), "{name} {seed}");
+        snapshots.into_iter().for_each(|snapshot| harness.release(snapshot));
+        harness.run_until_idle();
+        let live: Vec<Entry> =
+            (0..KEYS).filter_map(|key| harness.model_get(key, MAX_TIMESTAMP)).collect();
+        let left: Vec<Entry> = contents(config, &harness.durable)
+            .iter()
+            .filter(|it| it.len.is_some())
+            .map(decode)
+            .collect();
+        assert_eq!((harness.mvcc.versions(), left), (live.len() as u64, live), "{name} {seed}");
     }
 }
 
 #[test]
 fn scan_key_version_encoding() {
-    let versions = [0, 1, 256, KEY_MAX]
-        .map(|key| [LAST, 256, 2, 1].map(|seq| [Some(0), None].map(|len| Entry { key, seq, len })));
+    let versions = [0, 1, 256, KEY_MAX].map(|key| {
+        [MAX_TIMESTAMP, 256, 2, 1].map(|seq| [Some(0), None].map(|len| Entry { key, seq, len }))
+    });
     let versions = versions.as_flattened().as_flattened();
     assert!(versions.is_sorted_by(|one, other| encode(one) < encode(other)));
     for version in versions {
@@ -167,36 +204,39 @@ fn scan_key_version_encoding() {
 }
 
 /// Key 2 is written at 10 and 30; key 4 at 20, deleted at 40 and written at 60; key 6 at 50. A snapshot keeps all of it.
-fn written(setting: Setting) -> Rig {
-    let mut rig = Rig::open(setting, Files::default());
-    rig.mvcc.snapshot();
-    let put = |key| Op::Put(key, 1);
-    for (at, op) in (1..).zip([put(2), put(4), put(2), Op::Delete(4), put(6), put(4)]) {
-        rig.ask(op, Some(10 * at)).expect("taken");
+fn written(config: EngineConfig) -> Harness {
+    let mut harness = Harness::open(config, Files::default());
+    harness.mvcc.snapshot();
+    let put = |key| StorageOp::Put(key, 1);
+    for (at, op) in (1..).zip([put(2), put(4), put(2), StorageOp::Delete(4), put(6), put(4)]) {
+        harness.submit(op, Some(10 * at)).expect("taken");
     }
-    rig.settle();
-    rig
+    harness.run_until_idle();
+    harness
 }
 
 #[test]
-fn what_has_no_right_answer_is_refused() {
-    let mut rig = written(settings()[0].1);
-    assert_eq!(rig.ask(Op::Get(2), Some(61)), Err(Refusal::TooNew));
-    assert_eq!(rig.ask(Op::Delete(2), Some(60)), Err(Refusal::TooOld));
-    assert_eq!(rig.ask(Op::Delete(2), Some(LAST + 1)), Err(Refusal::TooNew));
-    assert_eq!(rig.ask(Op::Get(KEY_MAX + 1), None), Err(Refusal::Key));
-    rig.release(0);
-    assert_eq!(rig.ask(Op::Get(2), Some(59)), Err(Refusal::TooOld));
+fn rejects_out_of_range_operations() {
+    let mut harness = written(configs()[0].1);
+    assert_eq!(harness.submit(StorageOp::Get(2), Some(61)), Err(MvccError::TooNew));
+    assert_eq!(harness.submit(StorageOp::Delete(2), Some(60)), Err(MvccError::TooOld));
+    assert_eq!(
+        harness.submit(StorageOp::Delete(2), Some(MAX_TIMESTAMP + 1)),
+        Err(MvccError::TooNew)
+    );
+    assert_eq!(harness.submit(StorageOp::Get(KEY_MAX + 1), None), Err(MvccError::KeyOutOfRange));
+    harness.release(0);
+    assert_eq!(harness.submit(StorageOp::Get(2), Some(59)), Err(MvccError::TooOld));
 }
 
 /// The timestamps of the versions that a read finds.
-fn found(setting: Setting, op: Op, at: Timestamp) -> Vec<Timestamp> {
-    let mut rig = written(setting);
-    rig.ask(op, Some(at)).expect("taken");
-    rig.settle();
-    match rig.last {
-        Some(Answer::Found(found)) => found.iter().map(|it| it.seq).collect(),
-        Some(Answer::Scanned(found)) => found.iter().map(|it| it.seq).collect(),
+fn found(config: EngineConfig, op: StorageOp, at: Timestamp) -> Vec<Timestamp> {
+    let mut harness = written(config);
+    harness.submit(op, Some(at)).expect("taken");
+    harness.run_until_idle();
+    match harness.last {
+        Some(StorageResponse::Found(found)) => found.iter().map(|it| it.seq).collect(),
+        Some(StorageResponse::Scanned(found)) => found.iter().map(|it| it.seq).collect(),
         other => panic!("{other:?}"),
     }
 }
@@ -205,22 +245,22 @@ macro_rules! reads {
     ($($name:ident: $op:expr, $($at:literal => $found:expr),*;)*) => {$(
         #[test]
         fn $name() {
-            for (_, setting) in settings() {
-                $(assert_eq!(found(setting, $op, $at), Vec::<Timestamp>::from($found));)*
+            for (_, config) in configs() {
+                $(assert_eq!(found(config, $op, $at), Vec::<Timestamp>::from($found));)*
             }
         }
     )*};
 }
 
 reads! {
-    get_value: Op::Get(6), 50 => [50], 60 => [50];
-    get_empty: Op::Get(2), 0 => [];
-    get_none: Op::Get(3), 60 => [];
-    get_versions: Op::Get(2), 9 => [], 10 => [10], 29 => [10], 30 => [30], 60 => [30];
-    get_deleted: Op::Get(4), 39 => [20], 40 => [], 59 => [], 60 => [60];
-    scan_empty: Op::Scan(7, 9), 60 => [];
-    scan_limit_zero: Op::Scan(0, 0), 60 => [];
-    scan_all: Op::Scan(0, 9), 25 => [10, 20], 60 => [30, 60, 50];
-    scan_limit: Op::Scan(0, 2), 55 => [30, 50], 60 => [30, 60];
-    scan_deleted: Op::Scan(3, 9), 39 => [20], 40 => [], 50 => [50];
+    get_value: StorageOp::Get(6), 50 => [50], 60 => [50];
+    get_empty: StorageOp::Get(2), 0 => [];
+    get_none: StorageOp::Get(3), 60 => [];
+    get_versions: StorageOp::Get(2), 9 => [], 10 => [10], 29 => [10], 30 => [30], 60 => [30];
+    get_deleted: StorageOp::Get(4), 39 => [20], 40 => [], 59 => [], 60 => [60];
+    scan_empty: StorageOp::Scan(7, 9), 60 => [];
+    scan_limit_zero: StorageOp::Scan(0, 0), 60 => [];
+    scan_all: StorageOp::Scan(0, 9), 25 => [10, 20], 60 => [30, 60, 50];
+    scan_limit: StorageOp::Scan(0, 2), 55 => [30, 50], 60 => [30, 60];
+    scan_deleted: StorageOp::Scan(3, 9), 39 => [20], 40 => [], 50 => [50];
 }

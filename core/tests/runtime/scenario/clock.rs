@@ -2,7 +2,7 @@ use shardlab::LABS;
 use shardlab::scenario::parse;
 
 #[test]
-fn clocks_that_outrun_a_lease_are_remarked_where_they_are_set() {
+fn warns_when_drift_makes_lease_unsafe() {
     for (text, line) in [
         ("raft 3 nodes, reads lease\nat 1s drift n1 -50%", Some(2)),
         ("raft 3 nodes, reads lease\nat 1s drift leader -50%", Some(2)),
@@ -20,9 +20,9 @@ fn clocks_that_outrun_a_lease_are_remarked_where_they_are_set() {
         ("ring 3 nodes\nat 1s drift n1 -50%", None),
         ("raft 3 nodes, reads lease\nnemesis drift", None),
     ] {
-        let (_, problems) = parse(LABS, &format!("{text}\n"));
-        let found = problems.iter().find(|it| it.message.contains("can last"));
-        assert_eq!(found.map(|it| it.line), line, "{text}: {problems:?}");
-        assert!(found.is_none_or(|it| it.mild), "it is no error");
+        let (_, diagnostics) = parse(LABS, &format!("{text}\n"));
+        let found = diagnostics.iter().find(|it| it.message.contains("can last"));
+        assert_eq!(found.map(|it| it.line), line, "{text}: {diagnostics:?}");
+        assert!(found.is_none_or(|it| it.is_warning), "it is no error");
     }
 }

@@ -2,39 +2,39 @@ use shardlab::LABS;
 use shardlab::scenario::parse;
 
 #[test]
-fn makers_of_ids_read_as_they_sound() {
+fn parses_id_generators() {
     let text = "ids a: snowflake, 3 nodes, 500/s each, 9000 ids, pages of 64, backwards wait\n\
                 ids b: uuidv7";
-    let (scenario, problems) = parse(LABS, text);
-    assert!(problems.is_empty(), "{problems:?}");
-    assert_eq!(scenario.parties().collect::<Vec<_>>(), ["a", "b"]);
+    let (scenario, diagnostics) = parse(LABS, text);
+    assert!(diagnostics.is_empty(), "{diagnostics:?}");
+    assert_eq!(scenario.cluster_names().collect::<Vec<_>>(), ["a", "b"]);
     assert_eq!(
-        scenario.clusters.iter().map(|it| it.kind.capabilities().nodes(&it.head)).sum::<u32>(),
+        scenario.clusters.iter().map(|it| it.kind.capabilities().nodes(&it.common)).sum::<u32>(),
         4
     );
 }
 
 #[test]
-fn those_that_hold_keys_have_the_first_numbers() {
+fn key_holding_clusters_are_numbered_first() {
     let text = "ids a: ulid\nring b: 3 nodes\nids c: ulid\nplace d: ring, 3 nodes";
-    let (scenario, problems) = parse(LABS, text);
-    assert!(problems.is_empty(), "{problems:?}");
-    assert_eq!(scenario.parties().collect::<Vec<_>>(), ["b", "d", "a", "c"]);
+    let (scenario, diagnostics) = parse(LABS, text);
+    assert!(diagnostics.is_empty(), "{diagnostics:?}");
+    assert_eq!(scenario.cluster_names().collect::<Vec<_>>(), ["b", "d", "a", "c"]);
     assert_eq!(scenario.stores().count(), 2);
-    assert_eq!(scenario.party(2).map(|spec| &*spec.name), Some("a"));
+    assert_eq!(scenario.cluster(2).map(|spec| &*spec.name), Some("a"));
 }
 
 #[test]
-fn a_number_behind_its_word_is_told_to_come_first() {
+fn count_after_keyword_suggests_correct_order() {
     for text in ["ring replicas 3", "ring 4 nodes, replicas 3"] {
-        let (_, problems) = parse(LABS, text);
-        assert_eq!(problems[0].message, "The number comes first: 3 replicas.", "{text}");
+        let (_, diagnostics) = parse(LABS, text);
+        assert_eq!(diagnostics[0].message, "The number comes first: 3 replicas.", "{text}");
     }
 }
 
 #[test]
-fn what_is_wrong_is_said() {
-    for (text, word) in [
+fn invalid_clusters_are_diagnosed() {
+    for (text, expected) in [
         ("ids", "Which kind"),
         ("ids a: guid", "There is no kind of id"),
         ("ids snowflak", "snowflake"),
@@ -54,7 +54,10 @@ fn what_is_wrong_is_said() {
         ("bounded 3 nodes", "only a placement analysis"),
         ("place a: raft, 3 nodes", "strategy"),
     ] {
-        let (_, problems) = parse(LABS, text);
-        assert!(problems.iter().any(|p| p.message.contains(word)), "{text}: {problems:?}");
+        let (_, diagnostics) = parse(LABS, text);
+        assert!(
+            diagnostics.iter().any(|p| p.message.contains(expected)),
+            "{text}: {diagnostics:?}"
+        );
     }
 }

@@ -1,19 +1,23 @@
 use shardlab::LABS;
-use shardlab::scenario::Claim;
+use shardlab::scenario::Assertion;
 use shardlab::scenario::{complete, parse, print};
 
-fn read(claim: &str) -> (Option<Claim>, Vec<String>) {
-    let text = format!("raft a: 3 nodes\nexpect {claim}\n");
-    let (scenario, problems) = parse(LABS, &text);
-    let claim = scenario.expectations.first().map(|one| one.claim.clone());
-    let again = parse(LABS, &print(&scenario)).0;
-    assert_eq!(again.expectations.first().map(|one| one.claim.clone()), claim, "{text}");
-    (claim, problems.into_iter().map(|problem| problem.message).collect())
+fn parse_assertion(assertion: &str) -> (Option<Assertion>, Vec<String>) {
+    let text = format!("raft a: 3 nodes\nexpect {assertion}\n");
+    let (scenario, diagnostics) = parse(LABS, &text);
+    let assertion = scenario.expectations.first().map(|item| item.assertion.clone());
+    let reparsed = parse(LABS, &print(&scenario)).0;
+    assert_eq!(
+        reparsed.expectations.first().map(|item| item.assertion.clone()),
+        assertion,
+        "{text}"
+    );
+    (assertion, diagnostics.into_iter().map(|diagnostic| diagnostic.message).collect())
 }
 
 #[test]
-fn the_words_of_a_measure_may_be_written_apart() {
-    for (apart, joined) in [
+fn metric_names_accept_spaces() {
+    for (spaced, hyphenated) in [
         ("staleness p99 < 200ms", "staleness-p99 < 200ms"),
         ("staleness(a) p99.9 < 200ms", "staleness-p999(a) < 200ms"),
         ("staleness max(a) = 0", "staleness-max(a) = 0"),
@@ -22,15 +26,15 @@ fn the_words_of_a_measure_may_be_written_apart() {
         ("read p50(a) < latency p99(a)", "read-p50(a) < p99(a)"),
         ("messages < sent bytes", "messages < sent-bytes"),
     ] {
-        let (one, problems) = read(apart);
-        assert_eq!(problems, [] as [String; 0], "{apart}");
-        assert!(one.is_some() && one == read(joined).0, "{apart}");
+        let (item, diagnostics) = parse_assertion(spaced);
+        assert_eq!(diagnostics, [] as [String; 0], "{spaced}");
+        assert!(item.is_some() && item == parse_assertion(hyphenated).0, "{spaced}");
     }
 }
 
 #[test]
-fn a_measure_that_is_not_there_is_told_with_what_there_is() {
-    for (claim, message) in [
+fn invalid_metrics_get_suggestions() {
+    for (assertion, message) in [
         ("staleness p98 < 2ms", "There is no measure \"p98\". Did you mean \"p99\"?"),
         (
             "staleness worst < 2ms",
@@ -46,20 +50,20 @@ fn a_measure_that_is_not_there_is_told_with_what_there_is() {
         ("staleness in 0..20", "staleness is a time, such as 200ms."),
         ("messages per read < 6ms", "messages-per-read is not a time."),
     ] {
-        let (one, problems) = read(claim);
-        assert!(one.is_none() && problems.len() == 1, "{claim}: {problems:?}");
-        assert!(problems[0].starts_with(message), "{claim}: {problems:?}");
+        let (item, diagnostics) = parse_assertion(assertion);
+        assert!(item.is_none() && diagnostics.len() == 1, "{assertion}: {diagnostics:?}");
+        assert!(diagnostics[0].starts_with(message), "{assertion}: {diagnostics:?}");
     }
 }
 
 #[test]
-fn the_words_of_a_measure_are_offered_one_by_one() {
-    let offered = |text: &str| -> Vec<String> {
+fn metric_names_complete_word_by_word() {
+    let completions = |text: &str| -> Vec<String> {
         let text = format!("raft a: 3 nodes\n{text}");
-        complete(LABS, &text, text.len() as u32).into_iter().map(|one| one.word).collect()
+        complete(LABS, &text, text.len() as u32).into_iter().map(|item| item.word).collect()
     };
-    assert_eq!(offered("expect staleness "), ["p50", "p99", "p999", "max"]);
-    assert_eq!(offered("expect staleness(a) m"), ["max"]);
-    assert_eq!(offered("expect messages "), ["per-read"]);
-    assert!(offered("expect mess").contains(&String::from("messages-per-read")));
+    assert_eq!(completions("expect staleness "), ["p50", "p99", "p999", "max"]);
+    assert_eq!(completions("expect staleness(a) m"), ["max"]);
+    assert_eq!(completions("expect messages "), ["per-read"]);
+    assert!(completions("expect mess").contains(&String::from("messages-per-read")));
 }

@@ -7,22 +7,25 @@ const TEXT: &str = "database x = 1\nt1: read x\nafter 0ms say \"Now.\"\nt1: writ
                     t1: commit\nt2: commit\nend 8s\nexpect serializable\n";
 
 #[test]
-fn each_order_comes_once() {
+fn enumerates_each_interleaving_once() {
     let all = Interleavings::of(LABS, TEXT).expect("two sessions");
     assert_eq!(all.total(), 10);
     let texts: BTreeSet<String> = (0..10).map(|at| all.text(at, false)).collect();
     assert_eq!(texts.len(), 10);
     for text in texts.iter() {
         assert!(text.starts_with("database x = 1\nt") && text.ends_with("\nend 8s\n"), "{text}");
-        let place = |line: &str| text.find(line).expect("it is there");
-        assert!(place("t1: read x") < place("t1: write") && place("t1: write") < place("t1: c"));
-        assert!(place("t2: read x") < place("t2: commit") && !text.contains("say"));
+        let position = |line: &str| text.find(line).expect("it is there");
+        assert!(
+            position("t1: read x") < position("t1: write")
+                && position("t1: write") < position("t1: c")
+        );
+        assert!(position("t2: read x") < position("t2: commit") && !text.contains("say"));
         assert_eq!(parse(LABS, text).1, []);
     }
 }
 
 #[test]
-fn any_order_can_be_drawn() {
+fn sampling_covers_all_interleavings() {
     let all = Interleavings::of(LABS, TEXT).expect("two sessions");
     let mut counts: std::collections::BTreeMap<String, u32> = Default::default();
     (0..2_000).for_each(|at| *counts.entry(all.text(at, true)).or_default() += 1);

@@ -1,12 +1,12 @@
-mod book;
 mod clock;
 mod cluster;
-mod effect;
+mod cost;
 mod expectation;
 mod interleave;
 mod nemesis;
-mod nemesis_idle;
+mod nemesis_no_effect;
+mod no_effect;
 mod parse;
+mod reference;
 mod table;
 mod vary;
-mod work;

@@ -6,49 +6,49 @@ use shardlab::scenario::{Command, Scenario, parse};
 const TEXT: &str = "seed 3\nraft 5 nodes\nnemesis crash pause cut one-way lose slow skew transfer members snapshot mix, every 100ms..1s, until 20s\nend 30s\n";
 
 #[test]
-fn what_it_writes_can_be_read_and_is_the_same_run() {
-    let (folded, problems) = parse(LABS, TEXT);
+fn expansion_parses_to_same_statements() {
+    let (original, diagnostics) = parse(LABS, TEXT);
     // Raft replicas never read the wall clock.
-    let about: Vec<&str> =
-        problems.iter().map(|it| &TEXT[it.start as usize..it.end as usize]).collect();
-    assert_eq!(about, ["skew"], "{problems:?}");
-    let out = written_out(LABS, TEXT).expect("there is a nemesis");
-    let (flat, problems) = parse(LABS, &out);
-    assert!(problems.is_empty(), "{problems:?}\n{out}");
+    let marked: Vec<&str> =
+        diagnostics.iter().map(|it| &TEXT[it.start as usize..it.end as usize]).collect();
+    assert_eq!(marked, ["skew"], "{diagnostics:?}");
+    let out = expand_source(LABS, TEXT).expect("there is a nemesis");
+    let (expanded, diagnostics) = parse(LABS, &out);
+    assert!(diagnostics.is_empty(), "{diagnostics:?}\n{out}");
     let timed = |scenario: &Scenario| -> Vec<(When, Command)> {
         let statements = scenario.statements.iter().filter(|s| s.when != When::Start);
-        statements.map(|s| (s.when.clone(), s.what.clone())).collect()
+        statements.map(|s| (s.when.clone(), s.command.clone())).collect()
     };
-    assert!(timed(&flat).len() > 20);
-    assert_eq!(timed(&folded), timed(&flat));
-    assert_eq!(written_out(LABS, &out), None);
+    assert!(timed(&expanded).len() > 20);
+    assert_eq!(timed(&original), timed(&expanded));
+    assert_eq!(expand_source(LABS, &out), None);
 }
 
 #[test]
-fn a_full_disk_gets_the_room_again_that_it_had() {
+fn full_disk_regains_original_capacity() {
     let text = "seed 3\ndisk n2 size 64kB\nring 2 nodes\nnemesis full, every 1s\nend 30s\n";
-    let out = written_out(LABS, text).expect("there is a nemesis");
+    let out = expand_source(LABS, text).expect("there is a nemesis");
     let count = |word: &str| out.lines().filter(|line| line.ends_with(word)).count();
     assert!(count("disk n1 full") > 0 && count("disk n2 full") > 0, "{out}");
     assert_eq!(count("disk n1 full"), count("disk n1 size none"));
     assert_eq!(count("disk n2 full"), count("disk n2 size 64000B"));
-    let (_, problems) = parse(LABS, &out);
-    assert!(problems.is_empty(), "{problems:?}");
+    let (_, diagnostics) = parse(LABS, &out);
+    assert!(diagnostics.is_empty(), "{diagnostics:?}");
 }
 
 #[test]
-fn another_seed_brings_another_day() {
-    let one = written_out(LABS, TEXT);
-    let two = written_out(LABS, &TEXT.replace("seed 3", "seed 4"));
+fn schedule_depends_on_seed() {
+    let one = expand_source(LABS, TEXT);
+    let two = expand_source(LABS, &TEXT.replace("seed 3", "seed 4"));
     assert_ne!(one, two);
 }
 
 #[test]
-fn everything_that_it_breaks_is_mended() {
-    let out = written_out(LABS, TEXT).expect("there is a nemesis");
+fn every_fault_is_healed() {
+    let out = expand_source(LABS, TEXT).expect("there is a nemesis");
     let count = |word: &str| out.lines().filter(|line| line.contains(word)).count();
-    let falls = [" crash ", " wipe ", " corrupt ", " full"].map(count).iter().sum::<usize>();
-    assert_eq!(falls, count(" restart "));
+    let crashes = [" crash ", " wipe ", " corrupt ", " full"].map(count).iter().sum::<usize>();
+    assert_eq!(crashes, count(" restart "));
     assert_eq!(count(" lie "), count(" honest"));
     assert_eq!(count(" full"), count(" size none"));
     assert_eq!(count(" pause "), count(" resume "));

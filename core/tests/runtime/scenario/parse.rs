@@ -2,8 +2,8 @@ use shardlab::LABS;
 use shardlab::scenario::parse::*;
 
 #[test]
-fn mistakes_are_told_in_their_place_with_what_was_probably_meant() {
-    for (text, marked, meant, mild) in [
+fn diagnostics_have_spans_and_suggestions() {
+    for (text, marked, suggestion, is_warning) in [
         ("network latency 1ms, bandwith 5kB/s", "bandwith", "bandwidth", false),
         ("ring a: 2 nodes\nexpect lost == 0", "==", "=", false),
         ("ring a: 2 nodes\nexpect lost => 1", "=>", ">=", false),
@@ -43,20 +43,20 @@ fn mistakes_are_told_in_their_place_with_what_was_probably_meant() {
         ("place directory, 3 nodes\ngroup l: n1 n2\nmove a to l", "l", "", false),
         ("ring a: 2 nodes\nend 3s\nat 5s crash n1", "at 5s crash n1", "", true),
     ] {
-        let (_, problems) = parse(LABS, text);
-        let found: Vec<_> = problems
+        let (_, diagnostics) = parse(LABS, text);
+        let found: Vec<_> = diagnostics
             .iter()
-            .map(|one| {
-                let marked = &text[one.start as usize..one.end as usize];
-                (marked, one.suggestion.as_deref().unwrap_or(""), one.mild)
+            .map(|diagnostic| {
+                let marked = &text[diagnostic.start as usize..diagnostic.end as usize];
+                (marked, diagnostic.suggestion.as_deref().unwrap_or(""), diagnostic.is_warning)
             })
             .collect();
-        assert_eq!(found, [(marked, meant, mild)], "{text}");
+        assert_eq!(found, [(marked, suggestion, is_warning)], "{text}");
     }
 }
 
 #[test]
-fn none_takes_everything_back_that_can_be_given() {
+fn none_resets_every_option() {
     for (none, same) in [
         ("disk n1 write none, sync none, fails none", "disk n1 write 0ms, sync 0ms, fails 0%"),
         ("disk lie none", "disk honest"),
@@ -72,33 +72,33 @@ fn none_takes_everything_back_that_can_be_given() {
         ("drift n1 none", "drift n1 0%"),
     ] {
         let command = |text: &str| {
-            let (scenario, problems) = parse(LABS, &format!("ring 3 nodes\n{text}"));
-            assert!(problems.is_empty(), "{text}: {problems:?}");
-            scenario.statements[0].what.clone()
+            let (scenario, diagnostics) = parse(LABS, &format!("ring 3 nodes\n{text}"));
+            assert!(diagnostics.is_empty(), "{text}: {diagnostics:?}");
+            scenario.statements[0].command.clone()
         };
         assert_eq!(command(none), command(same), "{none}");
     }
 }
 
 #[test]
-fn what_a_nemesis_does_wrong_is_said_once() {
-    for (text, said) in [
+fn repeated_diagnostics_are_deduplicated() {
+    for (text, expected) in [
         ("ring 3 nodes\nnemesis transfer campaign, every 10ms", "Only the nodes of a \"raft\""),
         ("raft 3 nodes\nend 2s\nnemesis crash, every 10ms", "will not happen"),
         ("ring 3 nodes\ncrash n9 n9", "Nothing is called"),
     ] {
-        let (scenario, problems) = parse(LABS, text);
+        let (scenario, diagnostics) = parse(LABS, text);
         assert!(scenario.statements.len() > 5 || text.contains("n9"), "{text}");
-        assert_eq!(problems.len(), 1, "{text}: {problems:?}");
-        assert!(problems[0].message.contains(said), "{text}: {problems:?}");
+        assert_eq!(diagnostics.len(), 1, "{text}: {diagnostics:?}");
+        assert!(diagnostics[0].message.contains(expected), "{text}: {diagnostics:?}");
     }
 }
 
 #[test]
-fn a_statement_that_reads_otherwise_than_it_runs_is_left_out() {
+fn statement_with_bidi_override_is_rejected() {
     let text = "title  שלום\nseed 7\nat 1s say \"a \u{202e}b\"\nat 2s say \"مرحبا\"\n";
-    let (scenario, problems) = parse(LABS, text);
+    let (scenario, diagnostics) = parse(LABS, text);
     assert_eq!((scenario.title.as_str(), scenario.statements.len()), ("שלום", 1));
-    assert_eq!(problems.iter().map(|it| it.line).collect::<Vec<_>>(), [3]);
-    assert!(problems[0].message.contains("U+202E"));
+    assert_eq!(diagnostics.iter().map(|it| it.line).collect::<Vec<_>>(), [3]);
+    assert!(diagnostics[0].message.contains("U+202E"));
 }

@@ -2,24 +2,24 @@ use shardlab::LABS;
 use shardlab::scenario::parse;
 
 #[test]
-fn a_table_reads_as_it_sounds() {
+fn parses_table_definition() {
     let text = "table users: id 8B, name 40B, bio 4kB, avatar 30kB, 5000 rows, pages of 16kB\n\
                 groups users: id name | bio\nquery users: 80% id name\nscan users: 20% bio";
-    let (scenario, problems) = parse(LABS, text);
-    assert!(problems.is_empty(), "{problems:?}");
+    let (scenario, diagnostics) = parse(LABS, text);
+    assert!(diagnostics.is_empty(), "{diagnostics:?}");
     let users = &scenario.tables[0];
     assert_eq!(users.table.columns, [8, 40, 4_000, 30_000]);
-    assert_eq!((users.table.rows, users.table.page), (5_000, 16_000));
-    assert_eq!(users.grouped(), [vec![1], vec![2], vec![3]]);
-    assert_eq!(users.mix.len(), 2);
+    assert_eq!((users.table.rows, users.table.page_bytes), (5_000, 16_000));
+    assert_eq!(users.effective_groups(), [vec![1], vec![2], vec![3]]);
+    assert_eq!(users.queries.len(), 2);
 }
 
 use std::vec;
 
 #[test]
-fn what_is_wrong_is_said() {
+fn invalid_tables_are_diagnosed() {
     let table = "table t: id 8B, a 4B\n";
-    for (text, word) in [
+    for (text, expected) in [
         ("table", "missing"),
         ("table t", "named so"),
         ("table t:", "column"),
@@ -37,8 +37,11 @@ fn what_is_wrong_is_said() {
         ("table t: id 8B, a 4B\nquery t: 80% a", "80.00%"),
         ("table t: id 8B\ntable t: id 8B", "already"),
     ] {
-        let (_, problems) = parse(LABS, text);
-        assert!(problems.iter().any(|p| p.message.contains(word)), "{text}: {problems:?}");
+        let (_, diagnostics) = parse(LABS, text);
+        assert!(
+            diagnostics.iter().any(|p| p.message.contains(expected)),
+            "{text}: {diagnostics:?}"
+        );
     }
     assert!(parse(LABS, table).1.is_empty());
 }

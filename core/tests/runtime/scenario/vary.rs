@@ -1,12 +1,12 @@
 use shardlab::LABS;
 use shardlab::scenario::vary::*;
 
-fn first(text: &str) -> String {
+fn first_variant(text: &str) -> String {
     variants(LABS, text).into_iter().next().map(|(_, text)| text).unwrap_or_default()
 }
 
 #[test]
-fn each_value_gives_a_text_of_its_own() {
+fn each_value_yields_a_variant() {
     let text = "vary nodes 1..8\nraft a: 3 nodes, reads log\nring b: 3 nodes, 3 replicas\nexpect nodes = 3\n";
     let all = variants(LABS, text);
     let values: Vec<&str> = all.iter().map(|(value, _)| value.as_str()).collect();
@@ -18,8 +18,8 @@ fn each_value_gives_a_text_of_its_own() {
 }
 
 #[test]
-fn the_amount_is_found_on_either_side() {
-    for (text, wanted) in [
+fn substitutes_value_before_or_after_keyword() {
+    for (text, expected) in [
         ("disk write 200us sync 2ms\nvary sync 9ms 8ms", "disk write 200us sync 9ms\n"),
         (
             "network latency 1ms..2ms, loss 1%\nvary latency 5ms 6ms\n",
@@ -36,22 +36,22 @@ fn the_amount_is_found_on_either_side() {
         ),
         ("seed 7\nvary seed 1 2", "seed 1\n"),
     ] {
-        assert_eq!(first(text), wanted);
+        assert_eq!(first_variant(text), expected);
     }
 }
 
 #[test]
-fn what_cannot_vary_is_told() {
-    for (text, told) in [
+fn invalid_vary_is_diagnosed() {
+    for (text, expected) in [
         ("ring 3 nodes\nvary clients 1 2", "Nothing in this text has \"clients\""),
         ("ring 3 nodes\nvary nodes 1", "Write two or more"),
         ("ring 3 nodes\nvary nodes 1 2\nvary nodes 1 2", "One quantity"),
         ("ring 3 nodes\nvary", "what varies"),
     ] {
-        let (_, problems) = shardlab::scenario::parse(LABS, text);
+        let (_, diagnostics) = shardlab::scenario::parse(LABS, text);
         assert!(
-            problems.iter().any(|problem| problem.message.contains(told)),
-            "{text}: {problems:?}"
+            diagnostics.iter().any(|diagnostic| diagnostic.message.contains(expected)),
+            "{text}: {diagnostics:?}"
         );
     }
     assert!(variants(LABS, "ring 3 nodes").is_empty());

@@ -6,7 +6,7 @@ use shardlab::scenario;
 use shardlab::session::script::Script;
 use shardlab::session::*;
 
-const LINES: [&str; 26] = [
+const LINE_TEMPLATES: [&str; 26] = [
     "at {t} crash n{n}",
     "at {t} restart n{n}",
     "at {t} pause n{n}",
@@ -35,13 +35,13 @@ const LINES: [&str; 26] = [
     "expect   failed < {n}",
 ];
 
-fn line(rng: &mut Rng) -> String {
+fn random_line(rng: &mut Rng) -> String {
     // Prefer timed statements, whose edits let the session reuse a prefix of the run.
     let at = match rng.below(4) {
-        0 => rng.below(LINES.len() as u64),
+        0 => rng.below(LINE_TEMPLATES.len() as u64),
         _ => rng.below(19),
     };
-    let mut text = String::from(LINES[at as usize]).replace('\t', " ");
+    let mut text = String::from(LINE_TEMPLATES[at as usize]).replace('\t', " ");
     while let Some((before, rest)) = text.split_once('{') {
         let filled = match rest.as_bytes().first() {
             Some(b't') => format!("{}ms", rng.between(1, 48) * 100 + rng.below(2) * 37),
@@ -53,40 +53,40 @@ fn line(rng: &mut Rng) -> String {
     text
 }
 
-fn text(rng: &mut Rng) -> Vec<String> {
-    let world = match rng.below(3) {
+fn random_scenario(rng: &mut Rng) -> Vec<String> {
+    let cluster = match rng.below(3) {
         0 => "raft 3 nodes",
         1 => "ring 4 nodes, 8 vnodes, 2 copies",
         _ => "ring 3 nodes, 8 vnodes, 3 copies",
     };
-    let head = format!(
-        "title Edits\nseed {}\nend 5s\n{world}\nload 40 keys \"user:{{n}}\", values 20B\n\
+    let header = format!(
+        "title Edits\nseed {}\nend 5s\n{cluster}\nload 40 keys \"user:{{n}}\", values 20B\n\
          traffic c: 500/s, 70% get 30% put, 3 clients\nat 4.9s say \"late\"",
         rng.below(1_000)
     );
-    let mut lines: Vec<String> = head.lines().map(String::from).collect();
+    let mut lines: Vec<String> = header.lines().map(String::from).collect();
     let usual = ["when crashed again say \"down\"", "after 900ms restart n2", "at 2s crash n2"];
     lines.extend(usual.map(String::from));
     for _ in 0..rng.between(3, 10) {
-        lines.push(line(rng));
+        lines.push(random_line(rng));
     }
     lines.push(String::from("expect always lost = 0"));
     lines.push(String::from("expect available"));
     lines
 }
 
-fn edited(rng: &mut Rng, lines: &[String]) -> Vec<String> {
+fn random_edit(rng: &mut Rng, lines: &[String]) -> Vec<String> {
     let mut lines = lines.to_vec();
     // Leave the header alone: changing it would discard the whole run.
-    let place = |rng: &mut Rng, len: usize| 6 + rng.below(len as u64 - 6) as usize;
+    let position = |rng: &mut Rng, len: usize| 6 + rng.below(len as u64 - 6) as usize;
     for _ in 0..rng.between(1, 2) {
-        let at = place(rng, lines.len());
+        let at = position(rng, lines.len());
         match rng.below(4) {
-            0 => lines.insert(at, line(rng)),
+            0 => lines.insert(at, random_line(rng)),
             1 if lines.len() > 7 => drop(lines.remove(at)),
-            2 => lines[at] = line(rng),
+            2 => lines[at] = random_line(rng),
             _ => {
-                let other = place(rng, lines.len());
+                let other = position(rng, lines.len());
                 lines.swap(at, other);
             }
         }
@@ -94,7 +94,7 @@ fn edited(rng: &mut Rng, lines: &[String]) -> Vec<String> {
     lines
 }
 
-fn whole(text: &str) -> Session {
+fn run_to_end(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
     while !session.compute(2_000) {}
     session
@@ -103,7 +103,7 @@ fn whole(text: &str) -> Session {
 fn assert_same(edited: &Session, fresh: &Session, text: &str) {
     assert_eq!(edited.now(), fresh.now(), "{text}");
     for (one, other) in
-        [(edited.view(), fresh.view()), (edited.timeline().front(), fresh.timeline().front())]
+        [(edited.view(), fresh.view()), (edited.timeline().frontier(), fresh.timeline().frontier())]
     {
         assert_eq!(one.world.hash(), other.world.hash(), "{text}");
         assert_eq!(one.pending(), other.pending(), "{text}");
@@ -113,19 +113,19 @@ fn assert_same(edited: &Session, fresh: &Session, text: &str) {
 }
 
 #[test]
-fn an_edit_anywhere_gives_the_run_that_a_fresh_start_gives() {
+fn random_edits_match_fresh_runs() {
     let mut rng = Rng::derive(11, 14);
     // Coverage: edits that reused a checkpoint, had pending triggers, or had fired triggers.
-    let (mut kept, mut waiting, mut fired) = (0, 0, 0);
+    let (mut reused, mut waiting, mut fired) = (0, 0, 0);
     for _ in 0..150 {
-        let mut lines = text(&mut rng);
+        let mut lines = random_scenario(&mut rng);
         let mut session = Session::open(LABS, &lines.join("\n"));
         for _ in 0..2 {
             session.seek(Time(rng.below(5_000_000)));
-            if rng.chance(500_000) {
+            if rng.bernoulli(500_000) {
                 while !session.compute(2_000) {}
             }
-            let next = edited(&mut rng, &lines);
+            let next = random_edit(&mut rng, &lines);
             let (old, new) = (lines.join("\n"), next.join("\n"));
             let (scenario, _) = scenario::parse(LABS, &new);
             let script = Script::new(
@@ -133,30 +133,30 @@ fn an_edit_anywhere_gives_the_run_that_a_fresh_start_gives() {
                 session.script().files.clone(),
                 key_cache::KeyCache::default(),
             );
-            if let Some(Time(moment @ 1..)) = session.script().agrees_until(&script) {
+            if let Some(Time(moment @ 1..)) = session.script().divergence_time(&script) {
                 let run = session.timeline().checkpoint_at(Time(moment - 1));
-                let (pending, set_off) = run.pending();
-                kept += u32::from(run.now() > Time::ZERO);
+                let (pending, triggered) = run.pending();
+                reused += u32::from(run.now() > Time::ZERO);
                 waiting += u32::from(!pending.is_empty());
-                fired += u32::from(!set_off.is_empty());
+                fired += u32::from(!triggered.is_empty());
             }
             session.edit(&new);
             let mut fresh = Session::open(LABS, &new);
             fresh.seek(session.now());
-            let both = format!("before:\n{old}\n\nafter:\n{new}\n");
-            assert_eq!(session.view().world.hash(), fresh.view().world.hash(), "{both}");
-            assert_eq!(session.view().pending(), fresh.view().pending(), "{both}");
+            let context = format!("before:\n{old}\n\nafter:\n{new}\n");
+            assert_eq!(session.view().world.hash(), fresh.view().world.hash(), "{context}");
+            assert_eq!(session.view().pending(), fresh.view().pending(), "{context}");
             while !session.compute(2_000) {}
             while !fresh.compute(2_000) {}
-            assert_same(&session, &fresh, &both);
+            assert_same(&session, &fresh, &context);
             lines = next;
         }
     }
-    assert!(kept > 60 && waiting > 20 && fired > 40, "{kept} {waiting} {fired}");
+    assert!(reused > 60 && waiting > 20 && fired > 40, "{reused} {waiting} {fired}");
 }
 
 #[test]
-fn a_line_removed_above_a_trigger_leaves_it_with_its_own_statement() {
+fn removing_line_preserves_trigger_identity() {
     let text = |late: &str| {
         format!(
             "seed 5\nend 6s\nring 3 nodes, 16 vnodes, 2 copies\nload 600 keys \"user:{{n}}\"
@@ -165,12 +165,12 @@ after 4s say \"A, later\"\nwhen n3 crashed say \"B\"\nat 5s crash n3\nexpect los
         )
     };
     let (before, after) = (text("at 4.5s say \"late\"\n"), text(""));
-    let mut session = whole(&before);
+    let mut session = run_to_end(&before);
     session.edit(&after);
     while !session.compute(1_000) {}
-    let fresh = whole(&after);
+    let fresh = run_to_end(&after);
     assert_eq!(session.lanes().captions, fresh.lanes().captions);
-    let said: Vec<String> = fresh.lanes().captions.into_iter().map(|mark| mark.text).collect();
-    assert_eq!(said.len(), 3, "{said:?}");
+    let captions: Vec<String> = fresh.lanes().captions.into_iter().map(|mark| mark.text).collect();
+    assert_eq!(captions.len(), 3, "{captions:?}");
     assert_eq!(session.hash(), fresh.hash());
 }

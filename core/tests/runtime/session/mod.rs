@@ -4,28 +4,28 @@ use shardlab::LABS;
 use shardlab::base::Role;
 use shardlab::session::*;
 
-mod cliffs;
+mod admin_commands;
+mod before_after;
+mod bounded_work;
 mod disks;
 mod edits;
-mod facts;
-mod family;
-mod figures;
-mod halves;
 mod history;
 mod leader;
-mod name;
+mod metrics;
 mod names;
-mod orders;
+mod next_name;
 mod overload;
+mod parameter_sweep;
+mod pitfalls;
 mod reads;
-mod remarks;
 mod scans;
 mod shrink;
-mod shrink_mend;
-mod study;
-mod stumbles;
+mod shrink_recovery;
+mod time_series;
 mod timeline;
 mod verdicts;
+mod views;
+mod warnings;
 
 const TEXT: &str = "\
 title    A small ring
@@ -43,57 +43,57 @@ expect   durable
 expect   lost = 0
 ";
 
-fn whole(text: &str) -> Session {
+fn run_to_end(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
     while !session.compute(1_000) {}
     session
 }
 
 /// The UI state at the cursor, excluding the revision.
-fn look(session: &Session) -> (Snapshot, Vec<MetricFact>) {
+fn visible_state(session: &Session) -> (Snapshot, Vec<MetricView>) {
     (session.snapshot(), session.metrics())
 }
 
 #[test]
-fn a_moment_looks_the_same_however_one_gets_there() {
-    let mut straight = Session::open(LABS, TEXT);
-    straight.seek(Time(2_500_000));
-    let mut about = whole(TEXT);
-    for moment in [5_000_000, 100, 2_499_999, 6_000_000, 0, 2_500_000] {
-        about.seek(Time(moment));
+fn state_is_independent_of_seek_path() {
+    let mut direct = Session::open(LABS, TEXT);
+    direct.seek(Time(2_500_000));
+    let mut seeking = run_to_end(TEXT);
+    for time in [5_000_000, 100, 2_499_999, 6_000_000, 0, 2_500_000] {
+        seeking.seek(Time(time));
     }
-    assert_eq!(look(&straight), look(&about));
-    let mut slowly = Session::open(LABS, TEXT);
+    assert_eq!(visible_state(&direct), visible_state(&seeking));
+    let mut stepping = Session::open(LABS, TEXT);
     for _ in 0..250 {
-        slowly.advance(Span::millis(10));
+        stepping.advance(Duration::millis(10));
     }
-    assert_eq!(look(&straight), look(&slowly));
+    assert_eq!(visible_state(&direct), visible_state(&stepping));
 }
 
 #[test]
-fn an_edit_of_the_past_gives_the_run_that_a_new_start_gives() {
+fn editing_past_matches_fresh_run() {
     for at in [1_500_000, 2_000_000, 4_000_000] {
-        let mut session = whole(TEXT);
+        let mut session = run_to_end(TEXT);
         session.seek(Time(at));
-        session.act("crash n3");
+        session.insert_statement("crash n3");
         while !session.compute(1_000) {}
-        assert_eq!(session.hash(), whole(session.text()).hash(), "at {at}");
-        assert_eq!(session.verdicts(), whole(session.text()).verdicts());
-        assert_eq!(session.lanes(), whole(session.text()).lanes());
+        assert_eq!(session.hash(), run_to_end(session.text()).hash(), "at {at}");
+        assert_eq!(session.verdicts(), run_to_end(session.text()).verdicts());
+        assert_eq!(session.lanes(), run_to_end(session.text()).lanes());
         assert_eq!(session.now(), Time(at), "the moment looked at stays");
         session.undo();
         while !session.compute(1_000) {}
-        assert_eq!(session.hash(), whole(TEXT).hash());
+        assert_eq!(session.hash(), run_to_end(TEXT).hash());
         session.redo();
         assert!(session.text().contains("crash n3"));
     }
 }
 
 #[test]
-fn an_act_stands_before_the_expectations_at_its_time() {
-    let mut session = whole(TEXT);
+fn action_is_inserted_before_expectations() {
+    let mut session = run_to_end(TEXT);
     session.seek(Time(2_345_600));
-    session.act("pause n1");
+    session.insert_statement("pause n1");
     let lines: Vec<&str> = session.text().lines().collect();
     let at = lines.iter().position(|line| *line == "at 2.3456s pause n1");
     assert_eq!(at.map(|at| lines[at + 1]), Some("expect   durable"), "{}", session.text());
@@ -101,19 +101,19 @@ fn an_act_stands_before_the_expectations_at_its_time() {
 }
 
 #[test]
-fn a_step_back_takes_back_a_step() {
-    let mut session = whole(TEXT);
+fn step_back_undoes_step() {
+    let mut session = run_to_end(TEXT);
     session.seek(Time(1_400_000));
-    let mut looks = vec![look(&session)];
+    let mut states = vec![visible_state(&session)];
     for _ in 0..5 {
         session.step_event();
-        looks.push(look(&session));
+        states.push(visible_state(&session));
     }
-    for wanted in looks.iter().rev().skip(1).take(4) {
+    for expected in states.iter().rev().skip(1).take(4) {
         session.step_back();
-        let (snapshot, _) = look(&session);
-        assert_eq!(snapshot.nodes, wanted.0.nodes);
-        assert_eq!(snapshot.flights.len(), wanted.0.flights.len());
+        let (snapshot, _) = visible_state(&session);
+        assert_eq!(snapshot.nodes, expected.0.nodes);
+        assert_eq!(snapshot.in_flight.len(), expected.0.in_flight.len());
     }
     let before = session.now();
     session.step_message();
@@ -121,13 +121,13 @@ fn a_step_back_takes_back_a_step() {
 }
 
 #[test]
-fn every_event_has_a_chain_of_causes_that_goes_back_in_time() {
-    let session = whole(TEXT);
+fn causal_chains_are_time_ordered() {
+    let session = run_to_end(TEXT);
     let mut longest = 0;
     for seq in (0..session.event_count()).step_by(17) {
-        let chain = session.why(seq);
+        let chain = session.causal_chain(seq);
         longest = longest.max(chain.len());
-        assert_eq!(chain.last().map(|fact| fact.seq), Some(seq));
+        assert_eq!(chain.last().map(|event| event.seq), Some(seq));
         assert!(chain.windows(2).all(|pair| pair[0].at <= pair[1].at));
         assert!(chain[0].cause.is_none() || chain.len() > 100);
     }
@@ -135,69 +135,71 @@ fn every_event_has_a_chain_of_causes_that_goes_back_in_time() {
 }
 
 /// Runs a comparison to completion in small slices.
-fn compared(session: &Session, text: &str) -> Compared {
-    let mut comparison = Comparison::new(session, text);
+fn compare(session: &Session, text: &str) -> TraceDiffStatus {
+    let mut comparison = TraceDiff::new(session, text);
     let mut slices = (0..100_000).map(|_| comparison.step(session, 50));
-    slices.find(|it| !matches!(it, Compared::SoFar(_))).expect("it comes to an end")
+    slices.find(|it| !matches!(it, TraceDiffStatus::InProgress(_))).expect("it comes to an end")
 }
 
 #[test]
-fn a_comparison_waits_for_a_run_that_is_not_known_yet() {
+fn comparison_waits_for_incomplete_run() {
     let (mut session, other) = (Session::open(LABS, TEXT), format!("{TEXT}\n"));
     session.compute(100);
-    let mut comparison = Comparison::new(&session, &other);
-    let last = (0..50).fold(Compared::Same, |_, _| comparison.step(&session, 50));
-    assert_eq!(last, Compared::SoFar(session.event_count()));
-    assert_eq!(compared(&whole(TEXT), &other), Compared::Same);
+    let mut comparison = TraceDiff::new(&session, &other);
+    let last = (0..50).fold(TraceDiffStatus::Identical, |_, _| comparison.step(&session, 50));
+    assert_eq!(last, TraceDiffStatus::InProgress(session.event_count()));
+    assert_eq!(compare(&run_to_end(TEXT), &other), TraceDiffStatus::Identical);
 }
 
 #[test]
-fn a_far_moment_is_reached_in_slices_with_progress_and_cancel() {
+fn long_seek_reports_progress_and_can_be_cancelled() {
     let far = Time(5_000_000);
-    let mut session = Session::open_in_steps(LABS, measure::MILLION);
-    while session.preparing().is_some() {
+    let mut session = Session::open_incremental(LABS, benchmark::RING_SCENARIO);
+    while session.startup_progress().is_some() {
         session.compute(1_000);
     }
     session.seek(far);
-    let progress = session.working().expect("it is on its way");
-    assert!(0 < progress.done && progress.done < progress.all, "{progress:?}");
+    let progress = session.seek_progress().expect("it is on its way");
+    assert!(0 < progress.done && progress.done < progress.total, "{progress:?}");
     let mut cancelled = session.clone();
-    assert!(cancelled.cancel() && !cancelled.is_underway() && cancelled.now() < far);
+    assert!(cancelled.cancel() && !cancelled.has_pending_work() && cancelled.now() < far);
     // Playback must not discard the pending seek target.
-    while session.is_underway() {
-        session.advance(Span(1));
+    while session.has_pending_work() {
+        session.advance(Duration(1));
     }
-    let mut at_once = Session::open(LABS, measure::MILLION);
-    at_once.seek(far);
-    assert_eq!(session.snapshot(), at_once.snapshot());
+    let mut eager = Session::open(LABS, benchmark::RING_SCENARIO);
+    eager.seek(far);
+    assert_eq!(session.snapshot(), eager.snapshot());
 }
 
 #[test]
-fn a_what_if_is_kept_and_its_first_difference_found() {
-    let mut session = whole(TEXT);
+fn fork_comparison_finds_first_difference() {
+    let mut session = run_to_end(TEXT);
     session.seek(Time(1_500_000));
     session.fork();
-    assert_eq!(compared(&session, TEXT), Compared::Same);
-    session.act("crash n1");
+    assert_eq!(compare(&session, TEXT), TraceDiffStatus::Identical);
+    session.insert_statement("crash n1");
     while !session.compute(1_000) {}
-    let Compared::Differs(difference) = compared(&session, TEXT) else { panic!("the runs differ") };
+    let TraceDiffStatus::Diverged(difference) = compare(&session, TEXT) else {
+        panic!("the runs differ")
+    };
     assert_eq!(
-        difference.here.map(|fact| (fact.kind, fact.at)),
+        difference.here.map(|event| (event.kind, event.at)),
         Some(("crashed", Time(1_500_000)))
     );
-    session.switch(0);
+    session.switch_branch(0);
     assert_eq!(session.text(), TEXT);
 }
 
 #[test]
-fn another_seed_is_a_line_of_the_text() {
+fn text_with_seed_sets_seed_line() {
     let session = Session::open(LABS, TEXT);
     assert!(session.text_with_seed(99).contains("\nseed     99\n"));
     assert!(Session::open(LABS, "ring 3 nodes").text_with_seed(4).starts_with("seed     4\n"));
 }
 
 #[test]
-fn nothing_that_a_person_can_write_stops_a_session() {
+fn edge_case_scenarios_do_not_panic() {
     for text in [
         "",
         "crash n1",
@@ -222,46 +224,49 @@ fn nothing_that_a_person_can_write_stops_a_session() {
         session.step_event();
         session.step_back();
         let _ = (session.snapshot(), session.lanes(), session.verdicts(), session.metrics());
-        session.act("crash n1");
+        session.insert_statement("crash n1");
     }
 }
 
 #[test]
-fn a_large_survey_is_made_ready_in_steps_and_is_the_same_then() {
+fn incremental_analysis_matches_eager() {
     let text = "place a: jump, 4 nodes\nplace b: ring, 4 nodes\nload a: 60000 keys \"{n}\"\n\
         load b: 60000 keys \"u{n}\"\nat 1s join n5\nexpect moved(a) in 18%..22%\n";
-    let mut whole = Session::open(LABS, text);
-    while !whole.compute(1_000) {}
-    let mut steps = Session::open_in_steps(LABS, text);
-    steps.seek(Time(2_000_000));
+    let mut eager = Session::open(LABS, text);
+    while !eager.compute(1_000) {}
+    let mut incremental = Session::open_incremental(LABS, text);
+    incremental.seek(Time(2_000_000));
     let mut seen = Vec::new();
-    while steps.is_underway() {
-        seen.extend(steps.preparing().map(|progress| progress.done));
-        steps.compute(1_000);
+    while incremental.has_pending_work() {
+        seen.extend(incremental.startup_progress().map(|progress| progress.done));
+        incremental.compute(1_000);
     }
     assert!(seen.len() > 10 && seen.is_sorted());
-    while !steps.compute(1_000) {}
-    assert_eq!((steps.hash(), steps.now()), (whole.hash(), Time(2_000_000)));
-    let number = |session: &Session, name: &str| {
-        session.final_metrics().into_iter().find(|it| it.name == name).map(|it| it.value)
+    while !incremental.compute(1_000) {}
+    assert_eq!((incremental.hash(), incremental.now()), (eager.hash(), Time(2_000_000)));
+    let metric_value = |session: &Session, next_name: &str| {
+        session.final_metrics().into_iter().find(|it| it.name == next_name).map(|it| it.value)
     };
-    assert_eq!(number(&steps, "keys(b)"), Some(60_000_000_000));
-    assert_eq!(number(&steps, "moved(a)"), number(&whole, "moved(a)"));
+    assert_eq!(metric_value(&incremental, "keys(b)"), Some(60_000_000_000));
+    assert_eq!(metric_value(&incremental, "moved(a)"), metric_value(&eager, "moved(a)"));
     // An edit reuses the preparation that it does not affect.
-    steps.edit(&text.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));
-    assert!(steps.preparing().is_none());
-    while !steps.compute(1_000) {}
-    assert_ne!(number(&steps, "moved(a)"), number(&whole, "moved(a)"));
+    incremental.edit(&text.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));
+    assert!(incremental.startup_progress().is_none());
+    while !incremental.compute(1_000) {}
+    assert_ne!(metric_value(&incremental, "moved(a)"), metric_value(&eager, "moved(a)"));
 }
 
 #[test]
-fn a_file_that_is_given_is_placed_however_large_it_is() {
+fn attached_files_of_any_size_are_placed() {
     for (count, stepwise) in [(3, false), (3, true), (200_000, true)] {
         let text = "place a: jump, 4 nodes\nload file \"k\"\n";
-        let mut session =
-            if stepwise { Session::open_in_steps(LABS, text) } else { Session::open(LABS, text) };
+        let mut session = if stepwise {
+            Session::open_incremental(LABS, text)
+        } else {
+            Session::open(LABS, text)
+        };
         assert_eq!(session.missing_files(), ["k"]);
-        session.give_file("k", "user\n".repeat(count).as_bytes());
+        session.add_file("k", "user\n".repeat(count).as_bytes());
         while !session.compute(5_000) {}
         assert!(session.missing_files().is_empty());
         let keys = session.final_metrics().into_iter().find(|it| it.name == "keys");
@@ -270,7 +275,7 @@ fn a_file_that_is_given_is_placed_however_large_it_is() {
 }
 
 #[test]
-fn what_a_file_brings_is_asked_for_as_often_as_it_stands_there() {
+fn traffic_follows_file_key_frequencies() {
     // 90% of the rows share one user. The larger table is sampled.
     for rows in [1_000, 60_000] {
         let mut table = String::from("id,user,note\n");
@@ -282,41 +287,52 @@ fn what_a_file_brings_is_asked_for_as_often_as_it_stands_there() {
         }
         let text = "end 9s\nring 3 nodes\nload file \"t.csv\" column \"user\"\ntraffic c: 300/s, 100% get, 4 clients\n";
         let mut session = Session::open(LABS, text);
-        session.give_file("t.csv", table.as_bytes());
+        session.add_file("t.csv", table.as_bytes());
         while !session.compute(5_000) {}
         let events = session.events(0, u32::MAX);
-        let asked: Vec<_> = events.iter().filter(|it| it.text.starts_with("get ")).collect();
-        let often = asked.iter().filter(|it| it.text.contains("acme")).count() * 100 / asked.len();
-        assert!(asked.len() > 2_000 && (86..94).contains(&often), "{often} % of {}", asked.len());
-        let strange = asked.iter().find(|it| !it.text.contains("acme") && !it.text.contains(" u"));
-        assert_eq!(strange.map(|it| &it.text), None, "nobody asks for what is not there");
+        let reads: Vec<_> = events.iter().filter(|it| it.text.starts_with("get ")).collect();
+        let hot_percent =
+            reads.iter().filter(|it| it.text.contains("acme")).count() * 100 / reads.len();
+        assert!(
+            reads.len() > 2_000 && (86..94).contains(&hot_percent),
+            "{hot_percent} % of {}",
+            reads.len()
+        );
+        let unknown_key =
+            reads.iter().find(|it| !it.text.contains("acme") && !it.text.contains(" u"));
+        assert_eq!(unknown_key.map(|it| &it.text), None, "nobody asks for what is not there");
     }
 }
 
 #[test]
-fn a_column_is_placed_as_the_choice_of_a_key_has_measured_it() {
+fn placement_matches_shard_key_estimate() {
     let mut table = String::from("id,tenant\n");
     for row in 0..3_000_u32 {
         let tenant = if row % 5 < 2 { 0 } else { row % 151 };
         table.push_str(&format!("{row},acme{tenant}\n"));
     }
-    let mut sample = choice::Sample::new(table.as_bytes());
+    let mut sample = shard_key::TableSample::new(table.as_bytes());
     sample.read(table.as_bytes(), true);
-    let wish = choice::Wish { nodes: 8, then: 9, queries: Vec::new(), guessed: false };
-    for (column, name) in ["id", "tenant"].into_iter().enumerate() {
-        let measured = choice::measure(&sample, &choice::Key::hashed(&[column]), &wish)
+    let goal = shard_key::ShardingRequirements {
+        nodes: 8,
+        target_nodes: 9,
+        queries: Vec::new(),
+        guessed: false,
+    };
+    for (column, next_name) in ["id", "tenant"].into_iter().enumerate() {
+        let measured = shard_key::measure(&sample, &shard_key::ShardKey::hashed(&[column]), &goal)
             .expect("there are rows");
-        let number = |text: &str, name: &str| {
+        let metric_value = |text: &str, next_name: &str| {
             let mut session = Session::open(LABS, text);
-            session.give_file("t.csv", table.as_bytes());
+            session.add_file("t.csv", table.as_bytes());
             while !session.compute(5_000) {}
-            let found = session.final_metrics().into_iter().find(|it| it.name == name);
+            let found = session.final_metrics().into_iter().find(|it| it.name == next_name);
             found.map_or(0.0, |it| it.value as f64 / 1e6)
         };
-        let text = format!("place jump, 8 nodes\nload file \"t.csv\" column \"{name}\"\n");
-        let balance = number(&text, "balance");
-        assert!((balance - measured.balance).abs() < 1e-3, "{balance} {}", measured.balance);
-        let moved = number(&format!("{text}at 1s join n9\n"), "moved");
+        let text = format!("place jump, 8 nodes\nload file \"t.csv\" column \"{next_name}\"\n");
+        let balance = metric_value(&text, "balance");
+        assert!((balance - measured.imbalance).abs() < 1e-3, "{balance} {}", measured.imbalance);
+        let moved = metric_value(&format!("{text}at 1s join n9\n"), "moved");
         assert!((moved - measured.moved).abs() < 1e-3, "{moved} {}", measured.moved);
     }
 }

@@ -4,39 +4,39 @@ use super::*;
 use shardlab::LABS;
 
 #[test]
-fn a_rack_or_a_region_is_a_name_for_the_nodes_that_stand_there() {
+fn racks_and_regions_expand_to_nodes() {
     let text = "end 3s\nring 4 nodes\nregion eu: n1 n2\nrack far: n2 n3\nat 1s crash eu\nat 2s pause far\n";
-    let session = whole(text);
+    let session = run_to_end(text);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
     let events = session.events(0, session.event_count());
-    let hit = |what: &str| -> Vec<String> {
-        let hits = events.iter().filter(|event| event.text.starts_with(what));
-        hits.map(|event| event.place.clone()).collect()
+    let hit = |prefix: &str| -> Vec<String> {
+        let hits = events.iter().filter(|event| event.text.starts_with(prefix));
+        hits.map(|event| event.node_name.clone()).collect()
     };
     assert_eq!(hit("crashes"), ["n1", "n2"]);
     assert_eq!(hit("stands still"), ["n3"], "{:?}", hit("stands still"));
     // Node names take precedence, so existing scenarios keep their meaning.
-    let clash = whole("end 2s\nring 4 nodes\nregion n3: n1 n2\nat 1s crash n3\n");
+    let clash = run_to_end("end 2s\nring 4 nodes\nregion n3: n1 n2\nat 1s crash n3\n");
     let events = clash.events(0, clash.event_count());
     let crashed: Vec<_> = events.iter().filter(|event| event.text.starts_with("crashes")).collect();
     assert_eq!(crashed.len(), 1);
-    assert_eq!(crashed[0].place, "n3");
+    assert_eq!(crashed[0].node_name, "n3");
 }
 
 #[test]
-fn a_region_stands_for_its_nodes_where_several_fit() {
-    let places = "region us: n1 n2 n5\nregion eu: n3 n4\n";
+fn region_expands_in_node_lists() {
+    let regions = "region us: n1 n2 n5\nregion eu: n3 n4\n";
     let members = |names: &str| {
-        let text = format!("raft 4 nodes\n{places}end 4s\nat 2s members {names}\n");
-        whole(&text).hash()
+        let text = format!("raft 4 nodes\n{regions}end 4s\nat 2s members {names}\n");
+        run_to_end(&text).hash()
     };
     assert_eq!(members("us"), members("n1 n2"));
     assert_ne!(members("us"), members("n1 n2 n3 n4"));
     // Joining a region adds its nodes, not a node named after it.
     for (store, verb) in [("raft 4 nodes", "learner"), ("ring 4 nodes", "join")] {
         let joined = |name: &str| {
-            let text = format!("{store}\n{places}end 4s\nat 2s {verb} {name}\n");
-            whole(&text)
+            let text = format!("{store}\n{regions}end 4s\nat 2s {verb} {name}\n");
+            run_to_end(&text)
         };
         assert_eq!(joined("us").hash(), joined("n1 n2 n5").hash(), "{verb}");
         let mut session = joined("us");
@@ -45,25 +45,26 @@ fn a_region_stands_for_its_nodes_where_several_fit() {
         assert!(names.iter().any(|name| name == "n5") && names.iter().all(|name| name != "us"));
     }
     // Names also resolve in placement analyses, which have no simulated nodes.
-    let paper = |what: &str| {
-        let text = format!("place modulo, 4 nodes\nload 500 keys\n{places}end 2s\nat 1s {what}\n");
-        whole(&text).hash()
+    let analysis_hash = |command: &str| {
+        let text =
+            format!("place modulo, 4 nodes\nload 500 keys\n{regions}end 2s\nat 1s {command}\n");
+        run_to_end(&text).hash()
     };
-    assert_eq!(paper("leave eu"), paper("leave n3 n4"));
+    assert_eq!(analysis_hash("leave eu"), analysis_hash("leave n3 n4"));
     // A single-node group can stand for its node.
-    let led = |to: &str| {
+    let transfer_hash = |to: &str| {
         let text = format!("raft 3 nodes\ngroup boss: n2\nend 3s\nat 2s transfer leader to {to}\n");
         assert!(Session::open(LABS, &text).diagnostics().is_empty());
-        whole(&text).hash()
+        run_to_end(&text).hash()
     };
-    assert_eq!(led("boss"), led("n2"));
+    assert_eq!(transfer_hash("boss"), transfer_hash("n2"));
 }
 
 #[test]
-fn cuts_and_links_by_name_hold_for_who_enters_later() {
+fn network_faults_apply_to_later_nodes() {
     // Expected (partitioned, latency in percent) for the links to n3 from n1, n4, c2 and c1. n4
     // joins later, and clients appear with their first operation.
-    for (network, wanted) in [
+    for (network, expected) in [
         ("slow us 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
         ("link us -> n3 slow 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
         ("link n3 | us slow 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
@@ -75,7 +76,7 @@ fn cuts_and_links_by_name_hold_for_who_enters_later() {
         ("at 0.5s cut n3 -> us", [(false, 100); 4]),
         ("at 0.5s cut us\nat 0.6s heal", [(false, 100); 4]),
     ] {
-        let mut session = whole(&format!(
+        let mut session = run_to_end(&format!(
             "ring 3 nodes, 2 replicas\nload 50 keys\nregion us: n1 n4 c2\ngroup g: n4 c2\nend 4s\n\
              {network}\nat 1s join n4\nat 2s c1: put x 1\nat 2.5s c2: put y 2\n"
         ));
@@ -85,35 +86,35 @@ fn cuts_and_links_by_name_hold_for_who_enters_later() {
         let id = |name: &str| nodes.find(0, name).expect(name);
         let found = ["n1", "n4", "c2", "c1"].map(|from| {
             let (from, to) = (id(from), id("n3"));
-            (net.is_cut(from, to), net.profile(from, to).slow)
+            (net.is_partitioned(from, to), net.profile(from, to).slowdown)
         });
-        assert_eq!(found, wanted, "{network}");
+        assert_eq!(found, expected, "{network}");
     }
 }
 
 #[test]
-fn a_node_that_enters_a_region_that_is_cut_off_stays_cut_off() {
-    let session = whole(
+fn node_joining_partitioned_region_is_partitioned() {
+    let session = run_to_end(
         "ring 3 nodes, 2 replicas\nload 50 keys\nregion us: n4\nend 4s\nat 0.5s cut us\nat 1s join n4\n",
     );
     let joined = session.metrics().into_iter().find(|metric| metric.name == "joins");
-    assert_eq!(joined.expect("a ring counts them").shown, "0");
+    assert_eq!(joined.expect("a ring counts them").formatted, "0");
 }
 
 #[test]
-fn a_clock_that_is_set_at_the_start_holds_for_who_comes_later() {
+fn initial_clock_settings_apply_to_later_nodes() {
     let text = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 10s\nat 1s c1: put x 1\n\
                 at 2s c2: put x 2\nat 2500ms c2: get x\nexpect sees-last\n";
-    let held = |text: &str| whole(text).verdicts()[0].holds;
-    assert_eq!(held(text), Some(false));
-    assert_eq!(held(&text.replace("clock c1 skew 10s\n", "")), Some(true));
-    let error = |text: &str, name: &str| {
-        let mut session = whole(text);
+    let holds = |text: &str| run_to_end(text).verdicts()[0].holds;
+    assert_eq!(holds(text), Some(false));
+    assert_eq!(holds(&text.replace("clock c1 skew 10s\n", "")), Some(true));
+    let clock_error = |text: &str, name: &str| {
+        let mut session = run_to_end(text);
         session.seek(session.end());
         session.snapshot().nodes.iter().find(|node| node.name == name).map(|node| node.clock_error)
     };
     // Drift accumulates from the time the node joins.
     let ring = "end 3s\nring 3 nodes\nclock n4 drift 10%\nat 1s join n4\n";
-    assert_eq!(error(ring, "n4"), Some(200_000));
-    assert_eq!(error(ring, "n1"), Some(0));
+    assert_eq!(clock_error(ring, "n4"), Some(200_000));
+    assert_eq!(clock_error(ring, "n1"), Some(0));
 }

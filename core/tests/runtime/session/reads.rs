@@ -3,34 +3,34 @@
 use shardlab::LABS;
 use shardlab::session::{Session, Time};
 
-fn whole(text: &str) -> Session {
+fn run_to_end(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
     assert_eq!(session.diagnostics(), [], "{text}");
     while !session.compute(1_000) {}
     session
 }
 
-fn figure(session: &Session, name: &str) -> i64 {
+fn metric_value(session: &Session, name: &str) -> i64 {
     let all = session.final_metrics();
     all.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
 }
 
 /// Three equidistant nodes and a client that knows the leader.
-const QUIET: &str = "seed 4\nend 3s\nnetwork latency 1ms\nraft 3 nodes, lease 100ms\n\
+const BASELINE: &str = "seed 4\nend 3s\nnetwork latency 1ms\nraft 3 nodes, lease 100ms\n\
                      at 1s transfer leader to n1\nat 1500ms c1: put x 1\n";
 
 /// Adds `lines` to the baseline. Returns the extra messages (in millionths), the extra operations
 /// and the reported `messages-per-read` (in millionths).
-fn against(lines: &str) -> (i64, i64, i64) {
-    let (bare, read) = (whole(QUIET), whole(&[QUIET, lines].concat()));
-    let more = figure(&read, "messages") - figure(&bare, "messages");
-    let reads = figure(&read, "operations") - figure(&bare, "operations");
-    (more, reads / 1_000_000, figure(&read, "messages-per-read"))
+fn marginal_cost(lines: &str) -> (i64, i64, i64) {
+    let (baseline, read) = (run_to_end(BASELINE), run_to_end(&[BASELINE, lines].concat()));
+    let extra_messages = metric_value(&read, "messages") - metric_value(&baseline, "messages");
+    let reads = metric_value(&read, "operations") - metric_value(&baseline, "operations");
+    (extra_messages, reads / 1_000_000, metric_value(&read, "messages-per-read"))
 }
 
 #[test]
-fn a_read_is_charged_with_what_it_adds() {
-    for (way, messages) in [
+fn read_cost_equals_added_messages() {
+    for (mode, messages) in [
         // Request and reply.
         ("lease", 2),
         // Plus a heartbeat and its reply for each of two followers.
@@ -38,117 +38,122 @@ fn a_read_is_charged_with_what_it_adds() {
         // Instead of heartbeats: an append, its reply and a commit notice per follower.
         ("log", 8),
     ] {
-        let (more, reads, each) = against(&format!("at 2s c1: get x by {way}\n"));
-        assert_eq!((more, reads, each), (messages * 1_000_000, 1, messages * 1_000_000), "{way}");
+        let (extra_messages, reads, per_read) =
+            marginal_cost(&format!("at 2s c1: get x by {mode}\n"));
+        assert_eq!(
+            (extra_messages, reads, per_read),
+            (messages * 1_000_000, 1, messages * 1_000_000),
+            "{mode}"
+        );
     }
 }
 
 #[test]
-fn a_round_that_reads_share_is_charged_once() {
-    let asked = (0..40).map(|at| {
-        let (client, moment) = (at % 8 + 1, 2_000 + at / 8);
-        format!("at {moment}.{}ms c{client}: get x by index\n", at % 8)
+fn shared_heartbeat_round_is_charged_once() {
+    let requests = (0..40).map(|at| {
+        let (client, time) = (at % 8 + 1, 2_000 + at / 8);
+        format!("at {time}.{}ms c{client}: get x by index\n", at % 8)
     });
-    let (more, reads, each) = against(&asked.collect::<String>());
+    let (extra_messages, reads, per_read) = marginal_cost(&requests.collect::<String>());
     assert_eq!(reads, 40);
     // Sharing rounds outweighs the redirects that some clients needed.
-    assert!(each < 6_000_000, "{each}");
-    assert_eq!(more / reads, each);
+    assert!(per_read < 6_000_000, "{per_read}");
+    assert_eq!(extra_messages / reads, per_read);
 }
 
 #[test]
-fn a_follower_asks_and_is_charged_for_it() {
-    let asked: String =
+fn follower_read_includes_read_index_messages() {
+    let requests: String =
         (0..20).map(|at| format!("at {}ms c1: get x by follower\n", 2_000 + 20 * at)).collect();
-    let (more, reads, each) = against(&asked);
+    let (extra_messages, reads, per_read) = marginal_cost(&requests);
     // Six messages if the leader serves the read, eight if a follower does.
-    assert!((6_000_000..8_000_000).contains(&each), "{each}");
-    assert_eq!(more / reads, each);
+    assert!((6_000_000..8_000_000).contains(&per_read), "{per_read}");
+    assert_eq!(extra_messages / reads, per_read);
 }
 
 #[test]
-fn writes_beside_reads_are_not_charged_to_them() {
-    let asked: String = (0..20)
+fn concurrent_writes_are_not_charged_to_reads() {
+    let requests: String = (0..20)
         .map(|at| {
             format!("at {0}ms c1: get x by lease\nat {0}ms c2: put y {at}\n", 2_000 + 20 * at)
         })
         .collect();
-    let (more, _, each) = against(&asked);
-    assert_eq!(each, 2_000_000);
-    assert!(more > 20 * 8_000_000);
+    let (extra_messages, _, per_read) = marginal_cost(&requests);
+    assert_eq!(per_read, 2_000_000);
+    assert!(extra_messages > 20 * 8_000_000);
     // The metric is absent without reads.
-    assert_eq!(figure(&whole(QUIET), "messages-per-read"), -1);
+    assert_eq!(metric_value(&run_to_end(BASELINE), "messages-per-read"), -1);
 }
 
 #[test]
-fn a_read_is_as_old_as_what_has_overwritten_its_value() {
+fn staleness_counts_from_first_overwrite() {
     let reads: String =
         (2..10).map(|client| format!("at 2500ms c{client}: get x by local\n")).collect();
     let text = format!(
-        "{QUIET}at 1600ms cut n3 | n1 n2\nat 1700ms c1: put x 2\nat 2s c1: put x 3\n{reads}"
+        "{BASELINE}at 1600ms cut n3 | n1 n2\nat 1700ms c1: put x 2\nat 2s c1: put x 3\n{reads}"
     );
-    let session = whole(&text);
+    let session = run_to_end(&text);
     let events = session.events(0, session.event_count());
-    let told = |words: &str| -> Vec<Time> {
+    let response_times = |description: &str| -> Vec<Time> {
         let answers = events.iter().filter(|event| event.kind == "answered");
-        answers.filter(|event| event.text == words).map(|event| event.at).collect()
+        answers.filter(|event| event.text == description).map(|event| event.at).collect()
     };
-    let stale = told("x = 1").len();
+    let stale = response_times("x = 1").len();
     assert!(stale > 0 && stale < 8, "{stale} of 8 asked the node that was cut off");
     // Staleness starts when the first overwrite is acknowledged.
-    let overwritten = told("x is written").get(1).copied().expect("it was acknowledged");
-    let old = 2_500_000 - overwritten.0 as i64;
-    let oldest = figure(&session, "staleness-max");
-    assert!((oldest - old).abs() * 30 < old, "{oldest} against {old}");
-    assert_eq!(figure(&session, "wrong"), stale as i64 * 1_000_000);
+    let overwritten = response_times("x is written").get(1).copied().expect("it was acknowledged");
+    let age = 2_500_000 - overwritten.0 as i64;
+    let max_staleness = metric_value(&session, "staleness-max");
+    assert!((max_staleness - age).abs() * 30 < age, "{max_staleness} against {age}");
+    assert_eq!(metric_value(&session, "wrong"), stale as i64 * 1_000_000);
     // The mean includes the fresh reads.
-    let mean = figure(&session, "staleness");
-    assert!((mean - old * stale as i64 / 8).abs() <= 1, "{mean}");
-    assert_eq!(figure(&session, "staleness-p50"), if stale > 4 { oldest } else { 0 });
-    assert_eq!(figure(&session, "staleness-p99"), oldest);
+    let mean = metric_value(&session, "staleness");
+    assert!((mean - age * stale as i64 / 8).abs() <= 1, "{mean}");
+    assert_eq!(metric_value(&session, "staleness-p50"), if stale > 4 { max_staleness } else { 0 });
+    assert_eq!(metric_value(&session, "staleness-p99"), max_staleness);
 }
 
 #[test]
-fn a_removed_key_that_is_found_is_old_and_wrong() {
+fn reading_deleted_key_is_stale() {
     let reads: String =
         (2..10).map(|client| format!("at 2500ms c{client}: get x by local\n")).collect();
-    let text = format!("{QUIET}at 1600ms cut n3 | n1 n2\nat 1700ms c1: delete x\n{reads}");
-    let session = whole(&text);
-    assert!(figure(&session, "wrong") > 0);
-    let oldest = figure(&session, "staleness-max");
-    assert!((770_000..820_000).contains(&oldest), "{oldest}");
+    let text = format!("{BASELINE}at 1600ms cut n3 | n1 n2\nat 1700ms c1: delete x\n{reads}");
+    let session = run_to_end(&text);
+    assert!(metric_value(&session, "wrong") > 0);
+    let max_staleness = metric_value(&session, "staleness-max");
+    assert!((770_000..820_000).contains(&max_staleness), "{max_staleness}");
 }
 
 #[test]
-fn the_time_of_reads_is_told_apart_from_that_of_writes() {
-    let asked: String = (0..20)
+fn read_latency_excludes_writes() {
+    let requests: String = (0..20)
         .map(|at| {
             format!("at {0}ms c1: get x by lease\nat {0}ms c2: put y {at}\n", 2_000 + 20 * at)
         })
         .collect();
-    let session = whole(&[QUIET, &asked].concat());
+    let session = run_to_end(&[BASELINE, &requests].concat());
     // One round trip, within the histogram's 3% error.
-    let read = figure(&session, "read-p999");
+    let read = metric_value(&session, "read-p999");
     assert!((1_930..=2_060).contains(&read), "{read}");
-    assert_eq!(figure(&session, "read-p50"), read);
-    assert!(figure(&session, "p999") > 3_900);
+    assert_eq!(metric_value(&session, "read-p50"), read);
+    assert!(metric_value(&session, "p999") > 3_900);
 }
 
 #[test]
-fn fresh_reads_have_no_age() {
-    let asked: String = (0..20)
+fn fresh_reads_have_zero_staleness() {
+    let requests: String = (0..20)
         .map(|at| {
             format!("at {0}ms c1: put x {at}\nat {0}ms c2: get x by index\n", 2_000 + 20 * at)
         })
         .collect();
-    let session = whole(&[QUIET, &asked].concat());
-    assert_eq!((figure(&session, "staleness-max"), figure(&session, "wrong")), (0, 0));
+    let session = run_to_end(&[BASELINE, &requests].concat());
+    assert_eq!((metric_value(&session, "staleness-max"), metric_value(&session, "wrong")), (0, 0));
 }
 
 /// Covers two traps: after a heal, a follower hears the leader before it has caught up; and a
 /// partitioned leader takes a while to step down.
 #[test]
-fn a_read_within_a_span_is_no_older() {
+fn bounded_staleness_holds_under_partitions() {
     let mut stale = 0;
     for seed in 1..=20 {
         let text = format!(
@@ -157,16 +162,16 @@ fn a_read_within_a_span_is_no_older() {
              at 1s traffic c: 800/s, 80% get 20% put, keys uniform of 20, 6 clients\n\
              at 1500ms cut n1 | n2 n3\nat 2500ms heal\nat 3s cut n3 | n1 n2\nat 4s heal\n"
         );
-        let session = whole(&text);
-        let oldest = figure(&session, "staleness-max");
-        assert!(oldest <= 310_000, "{oldest} with seed {seed}");
-        stale += i64::from(oldest > 0);
+        let session = run_to_end(&text);
+        let max_staleness = metric_value(&session, "staleness-max");
+        assert!(max_staleness <= 310_000, "{max_staleness} with seed {seed}");
+        stale += i64::from(max_staleness > 0);
     }
     assert!(stale > 10, "{stale}");
 }
 
 #[test]
-fn a_key_that_is_absent_beside_its_delete_is_not_stale() {
+fn absent_read_concurrent_with_delete_is_fresh() {
     let stores = ["raft 3 nodes", "ring 3 nodes, 3 copies", "quorum 3 nodes, 3 replicas"];
     for store in stores {
         let text = format!(
@@ -174,21 +179,22 @@ fn a_key_that_is_absent_beside_its_delete_is_not_stale() {
              at 1s c1: delete x\nevery 1ms from 1s until 1010ms c2: get x\n\
              expect linearizable\nexpect fresh\nexpect wrong = 0"
         );
-        let session = whole(&text);
+        let session = run_to_end(&text);
         assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)), "{store}");
-        assert_eq!(figure(&session, "wrong"), 0, "{store}");
+        assert_eq!(metric_value(&session, "wrong"), 0, "{store}");
     }
 }
 
 #[test]
-fn null_that_is_appended_is_a_text() {
+fn appended_null_is_text() {
     for lines in [
         "at 1s c1: append z a\nat 1200ms c1: append z null\nat 1400ms c1: get z",
         "at 1s c1: append z null\nat 1200ms c1: get z\nat 1400ms c1: cas z null 8",
         "at 1s c1: put z null\nat 1200ms c1: append z null\nat 1400ms c2: get z",
         "at 1s c1: append z null and put y 1\nat 1200ms c1: get z",
     ] {
-        let session = whole(&format!("seed 1\nend 3s\nraft 3 nodes\n{lines}\nexpect linearizable"));
+        let session =
+            run_to_end(&format!("seed 1\nend 3s\nraft 3 nodes\n{lines}\nexpect linearizable"));
         let verdict = &session.verdicts()[0];
         assert_eq!(verdict.holds, Some(true), "{lines}: {}", verdict.reason);
     }

@@ -2,48 +2,64 @@
 
 use shardlab::LABS;
 use shardlab::base::Rng;
-use shardlab::client::{self, Outcome, Verb};
-use shardlab::lab::Note;
+use shardlab::client::{self, OpKind, Outcome};
+use shardlab::lab::TraceEvent;
 use shardlab::session::Session;
-use shardlab::sim::Kind;
+use shardlab::sim::SimEventKind;
 use std::collections::BTreeSet;
 
 /// Each store with its read guarantee and the faults to inject.
 const STORES: [(&str, &str, &str); 8] = [
     ("ring 4 nodes, 2 replicas", "fresh", "duplicate reorder join leave"),
     ("range 4 nodes, 2 replicas", "fresh", "duplicate reorder join leave"),
-    ("quorum 5 nodes, 3 replicas, lww", "fresh", WEATHER),
-    ("raft 3 nodes, reads log", "linearizable", WEATHER),
-    ("raft 3 nodes, reads index", "linearizable", WEATHER),
-    ("shards 4 machines, 3 groups, 8 shards, moves on-demand", "linearizable", MOVES),
-    ("shards 4 machines, 3 groups, 8 shards, moves catch-up", "linearizable", MOVES),
-    ("shards 4 machines, 3 groups, 5 regions, split-load 10/s", "linearizable", MOVES),
+    ("quorum 5 nodes, 3 replicas, lww", "fresh", FAULTS),
+    ("raft 3 nodes, reads log", "linearizable", FAULTS),
+    ("raft 3 nodes, reads index", "linearizable", FAULTS),
+    (
+        "shards 4 machines, 3 groups, 8 shards, moves on-demand",
+        "linearizable",
+        FAULTS_WITH_MIGRATION,
+    ),
+    (
+        "shards 4 machines, 3 groups, 8 shards, moves catch-up",
+        "linearizable",
+        FAULTS_WITH_MIGRATION,
+    ),
+    (
+        "shards 4 machines, 3 groups, 5 regions, split-load 10/s",
+        "linearizable",
+        FAULTS_WITH_MIGRATION,
+    ),
 ];
-const WEATHER: &str = "crash pause cut lose duplicate reorder";
-const MOVES: &str = "crash pause cut lose duplicate reorder join leave";
+const FAULTS: &str = "crash pause cut lose duplicate reorder";
+const FAULTS_WITH_MIGRATION: &str = "crash pause cut lose duplicate reorder join leave";
 
 fn run(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
-    assert!(session.diagnostics().iter().all(|it| it.mild), "{text}\n{:?}", session.diagnostics());
+    assert!(
+        session.diagnostics().iter().all(|it| it.is_warning),
+        "{text}\n{:?}",
+        session.diagnostics()
+    );
     while !session.compute(1_000_000) {}
     session
 }
 
-fn notes(session: &Session) -> impl Iterator<Item = &client::Note> {
+fn client_events(session: &Session) -> impl Iterator<Item = &client::ClientEvent> {
     session.timeline().trace().since(0).filter_map(|event| match &event.kind {
-        Kind::Noted(Note::Client(note)) => Some(note),
+        SimEventKind::Traced(TraceEvent::Client(client_event)) => Some(client_event),
         _ => None,
     })
 }
 
-fn scanned(session: &Session) -> Vec<Vec<String>> {
-    let keys = |note: &client::Note| match note {
-        client::Note::Answered { outcome: Outcome::Rows(rows), .. } => {
+fn scan_results(session: &Session) -> Vec<Vec<String>> {
+    let keys = |client_event: &client::ClientEvent| match client_event {
+        client::ClientEvent::Completed { outcome: Outcome::Rows(rows), .. } => {
             Some(rows.items.iter().map(|item| item.key.text().to_owned()).collect())
         }
         _ => None,
     };
-    notes(session).filter_map(keys).collect()
+    client_events(session).filter_map(keys).collect()
 }
 
 fn assert_holds(session: &Session) {
@@ -60,10 +76,10 @@ fn assert_holds(session: &Session) {
 }
 
 #[test]
-fn every_store_finds_what_a_sorted_set_does() {
+fn scans_match_sorted_set_model() {
     let mut rng = Rng::derive(4, 4);
     let mut model: BTreeSet<String> = (0..40).map(|number| format!("k{number}")).collect();
-    let (mut steps, mut wanted) = (String::new(), Vec::<Vec<String>>::new());
+    let (mut steps, mut expected) = (String::new(), Vec::<Vec<String>>::new());
     for step in 0..150 {
         let (key, count) = (format!("k{}", rng.below(60)), 1 + rng.below(20) as usize);
         steps += &format!("at {}ms c1: ", 2_000 + step * 200);
@@ -78,59 +94,63 @@ fn every_store_finds_what_a_sorted_set_does() {
             }
             _ => {
                 steps += &format!("scan {key} {count}\n");
-                wanted.push(model.range(key..).take(count).cloned().collect());
+                expected.push(model.range(key..).take(count).cloned().collect());
             }
         }
     }
     for (store, ..) in STORES {
-        let head = "network latency 1ms\nload 40 keys \"k{n}\"\nend 33s\nexpect fresh\nexpect linearizable";
-        let session = run(&format!("{store}\n{head}\n{steps}"));
-        assert_eq!(scanned(&session), wanted, "{store}");
+        let header = "network latency 1ms\nload 40 keys \"k{n}\"\nend 33s\nexpect fresh\nexpect linearizable";
+        let session = run(&format!("{store}\n{header}\n{steps}"));
+        assert_eq!(scan_results(&session), expected, "{store}");
         assert_holds(&session);
     }
 }
 
 #[test]
-fn every_store_runs_every_workload_of_ycsb() {
+fn every_store_runs_all_ycsb_workloads() {
     // Percentages of gets, puts and scans. Workload F reads before each write.
     let mixes = [[50, 50, 0], [95, 5, 0], [100, 0, 0], [95, 5, 0], [0, 5, 95], [67, 33, 0]];
     for (store, ..) in STORES {
         for (letter, mix) in ('a'..='f').zip(mixes) {
-            let head = "network latency 1ms\nload 200 keys \"k{n}\"\nend 3s\nexpect failed = 0\nexpect fresh";
-            let session = run(&format!("{store}\n{head}\nat 1s traffic 300/s, ycsb {letter}\n"));
+            let header = "network latency 1ms\nload 200 keys \"k{n}\"\nend 3s\nexpect failed = 0\nexpect fresh";
+            let session = run(&format!("{store}\n{header}\nat 1s traffic 300/s, ycsb {letter}\n"));
             assert_holds(&session);
             let mut counts = [0_u32; 3];
-            for note in notes(&session) {
-                let client::Note::Asked(asked) = note else { continue };
-                counts[match asked.verb {
-                    Verb::Get => 0,
-                    Verb::Scan(_) => 2,
+            for client_event in client_events(&session) {
+                let client::ClientEvent::Invoked(invocation) = client_event else { continue };
+                counts[match invocation.verb {
+                    OpKind::Get => 0,
+                    OpKind::Scan(_) => 2,
                     _ => 1,
                 }] += 1;
-                let is_new = asked.key.text()[1..].parse::<u32>().is_ok_and(|number| number >= 200);
+                let is_new =
+                    invocation.key.text()[1..].parse::<u32>().is_ok_and(|number| number >= 200);
                 assert!(
-                    asked.verb.reads() || is_new == "de".contains(letter),
-                    "{letter}: {asked:?}"
+                    invocation.verb.is_read() || is_new == "de".contains(letter),
+                    "{letter}: {invocation:?}"
                 );
             }
-            let all: u32 = counts.iter().sum();
-            let fits = |(count, share): (&u32, u32)| (count * 100 / all).abs_diff(share) <= 5;
-            assert!(all > 400 && counts.iter().zip(mix).all(fits), "{store}, {letter}: {counts:?}");
+            let total: u32 = counts.iter().sum();
+            let fits = |(count, share): (&u32, u32)| (count * 100 / total).abs_diff(share) <= 5;
+            assert!(
+                total > 400 && counts.iter().zip(mix).all(fits),
+                "{store}, {letter}: {counts:?}"
+            );
         }
     }
 }
 
 #[test]
-fn scans_keep_the_promise_of_their_store_on_bad_days() {
+fn scans_keep_consistency_under_faults() {
     for seed in shardlab_test_scale::seeds(1, 1..=3) {
-        for (store, law, mix) in STORES {
+        for (store, invariant, mix) in STORES {
             let session = run(&format!(
                 "seed {seed}\n{store}\nnetwork latency 1ms..3ms\nload 12 keys \"k{{n}}\"\nend 14s\n\
                  traffic c: 40/s, 50% scan 35% put 15% delete, keys uniform of 16, 4 clients\n\
-                 nemesis {mix}, every 300ms..1500ms, lasting 200ms..1s, from 1s, until 8s\nexpect {law}\n"
+                 nemesis {mix}, every 300ms..1500ms, lasting 200ms..1s, from 1s, until 8s\nexpect {invariant}\n"
             ));
             assert_holds(&session);
-            assert!(scanned(&session).len() > 80, "{}", session.text());
+            assert!(scan_results(&session).len() > 80, "{}", session.text());
         }
     }
 }
@@ -145,16 +165,16 @@ fn a_scan_that_misses_a_new_key_is_caught() {
 }
 
 #[test]
-fn a_scan_fails_where_keys_have_no_owner() {
-    for (store, away) in [("ring 4 nodes", "n2"), ("quorum 5 nodes, 3 replicas", "n2 n3")] {
+fn scan_fails_when_keys_are_unavailable() {
+    for (store, crashed) in [("ring 4 nodes", "n2"), ("quorum 5 nodes, 3 replicas", "n2 n3")] {
         assert_holds(&run(&format!(
-            "{store}\nload 40 keys \"k{{n}}\"\nend 20s\nat 1s crash {away}\nat 6s c1: scan k 40\nexpect failed = 1\n"
+            "{store}\nload 40 keys \"k{{n}}\"\nend 20s\nat 1s crash {crashed}\nat 6s c1: scan k 40\nexpect failed = 1\n"
         )));
     }
 }
 
 #[test]
-fn scans_of_what_was_loaded_are_judged_and_said_to_be_no_snapshot() {
+fn scan_verdict_disclaims_snapshot_semantics() {
     let session = run(
         "ring 3 nodes\nload 9 keys \"k{n}\"\nat 1s c1: scan k 9\nend 2s\nexpect linearizable\n",
     );

@@ -1,35 +1,45 @@
 use shardlab::LABS;
 use shardlab::base::Time;
 use shardlab::session::Session;
-use shardlab::session::measure::computed;
+use shardlab::session::benchmark::run_events;
 use shardlab::session::run::Run;
-use shardlab::session::timeline::{CHECKPOINTS_MAX, CLOSE_MAX};
+use shardlab::session::timeline::{MAX_CHECKPOINTS, MAX_DENSE_CHECKPOINTS};
 
 #[test]
-fn checkpoints_lie_evenly_over_a_long_run_and_closer_where_events_take_long() {
-    for (text, most) in [
-        ("ring 4 nodes\ntraffic c: 2000/s\nend 30s\n", CHECKPOINTS_MAX),
-        ("shards 3 machines\ntraffic c: 1000/s, 20 clients\nend 22s\n", CLOSE_MAX),
+fn checkpoints_are_even_and_denser_for_costly_events() {
+    for (text, max_checkpoints) in [
+        ("ring 4 nodes\ntraffic c: 2000/s\nend 30s\n", MAX_CHECKPOINTS),
+        ("shards 3 machines\ntraffic c: 1000/s, 20 clients\nend 22s\n", MAX_DENSE_CHECKPOINTS),
     ] {
-        let session = computed(LABS, text, u32::MAX);
-        let all = u64::from(session.event_count());
-        let places = session.timeline().checkpoints().iter().map(Run::progress).chain([all]);
-        let places: Vec<u64> = places.collect();
-        let longest = places.windows(2).map(|two| two[1] - two[0]).max().unwrap_or(all);
-        assert!(all > 400_000 && longest * 10 < all / most as u64 * 12, "{places:?}");
+        let session = run_events(LABS, text, u32::MAX);
+        let total = u64::from(session.event_count());
+        let positions = session.timeline().checkpoints().iter().map(Run::progress).chain([total]);
+        let positions: Vec<u64> = positions.collect();
+        let max_gap = positions.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(total);
+        assert!(
+            total > 400_000 && max_gap * 10 < total / max_checkpoints as u64 * 12,
+            "{positions:?}"
+        );
     }
 }
 
 #[test]
-fn a_run_that_is_run_through_has_no_checkpoints_and_is_the_same_at_any_moment() {
+fn headless_run_skips_checkpoints_but_seeks_identically() {
     let text = "shards 3 machines\ntraffic c: 500/s, 20 clients\nat 2s crash n1\nend 5s\n";
-    let (mut usual, mut quick) = (computed(LABS, text, u32::MAX), Session::open(LABS, text));
-    quick.run_through();
-    assert!(usual.timeline().checkpoints().len() > 3 && quick.timeline().checkpoints().len() == 1);
-    assert_eq!((usual.hash(), usual.final_metrics()), (quick.hash(), quick.final_metrics()));
-    for moment in [4_000_000, 1_500_000] {
-        usual.seek(Time(moment));
-        quick.seek(Time(moment));
-        assert_eq!(usual.view().world.hash(), quick.view().world.hash());
+    let (mut interactive, mut headless) =
+        (run_events(LABS, text, u32::MAX), Session::open(LABS, text));
+    headless.run_to_end();
+    assert!(
+        interactive.timeline().checkpoints().len() > 3
+            && headless.timeline().checkpoints().len() == 1
+    );
+    assert_eq!(
+        (interactive.hash(), interactive.final_metrics()),
+        (headless.hash(), headless.final_metrics())
+    );
+    for time in [4_000_000, 1_500_000] {
+        interactive.seek(Time(time));
+        headless.seek(Time(time));
+        assert_eq!(interactive.view().world.hash(), headless.view().world.hash());
     }
 }

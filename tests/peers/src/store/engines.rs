@@ -8,10 +8,11 @@ use fjall::config::CompressionPolicy;
 use fjall::{CompressionType, KeyspaceCreateOptions, PersistMode};
 use redb::{Durability, ReadableDatabase, ReadableTable, TableDefinition};
 use shardlab::storage::disk::{
-    Answer, Engine, Files, Mistakes, Op, Out, Read, Setting, btree, lsm,
+    BlockRead, DiskEngine, EngineConfig, EngineOutput, Files, StorageBugs, StorageOp,
+    StorageResponse, btree, lsm,
 };
 
-use super::files::{Disk, KEY, VALUE, key, value};
+use super::files::{Disk, KEY_BYTES, VALUE_BYTES, key, value};
 
 /// Cache size in bytes.
 const CACHE: u64 = 8 << 20;
@@ -25,20 +26,20 @@ pub(crate) trait Store {
     /// The number of the write that a key has last seen, from the bytes of its value.
     fn get(&mut self, key: u32) -> Option<u32>;
     /// Waits for what goes on in the background.
-    fn settle(&mut self);
+    fn quiesce(&mut self);
 }
 
 /// Names and constructors. The flag makes every write sync.
 pub(crate) const ENGINES: [(&str, fn(&Path, bool) -> Box<dyn Store>); 4] = [
-    ("LSM", |folder, syncs| Box::new(Own::new(lsm(), folder, syncs))),
-    ("B-tree", |folder, syncs| Box::new(Own::new(btree(), folder, syncs))),
-    ("fjall 3.1", |folder, syncs| Box::new(Fjall::new(folder, syncs))),
-    ("redb 5.0", |folder, syncs| Box::new(Redb::new(folder, syncs))),
+    ("LSM", |dir, syncs| Box::new(ShardlabStore::new(lsm(), dir, syncs))),
+    ("B-tree", |dir, syncs| Box::new(ShardlabStore::new(btree(), dir, syncs))),
+    ("fjall 3.1", |dir, syncs| Box::new(Fjall::new(dir, syncs))),
+    ("redb 5.0", |dir, syncs| Box::new(Redb::new(dir, syncs))),
 ];
 
-fn lsm() -> Setting {
-    Setting::Lsm(lsm::Setting {
-        compaction: lsm::Compaction::Levelled,
+fn lsm() -> EngineConfig {
+    EngineConfig::Lsm(lsm::LsmConfig {
+        compaction: lsm::CompactionStyle::Levelled,
         memtable: MEMTABLE,
         fanout: 10,
         filter: 10,
@@ -47,57 +48,57 @@ fn lsm() -> Setting {
     })
 }
 
-fn btree() -> Setting {
-    Setting::Btree(btree::Setting { page: BLOCK, cache: CACHE, log: MEMTABLE })
+fn btree() -> EngineConfig {
+    EngineConfig::Btree(btree::BtreeConfig { page: BLOCK, cache: CACHE, log: MEMTABLE })
 }
 
 /// An engine of the core with its disk. Its work in the background is done between the operations, on the same thread.
-struct Own {
-    engine: Engine,
+struct ShardlabStore {
+    engine: DiskEngine,
     disk: Disk,
-    reads: Vec<Read>,
-    written: u32,
-    answer: Option<Answer>,
+    reads: Vec<BlockRead>,
+    unacked_writes: u32,
+    answer: Option<StorageResponse>,
 }
 
-impl Own {
-    fn new(setting: Setting, folder: &Path, syncs: bool) -> Self {
-        let (engine, _) = Engine::open(setting, Mistakes::default(), &Files::default());
-        let disk = Disk::new(folder, syncs);
-        Self { engine, disk, reads: Vec::new(), written: 0, answer: None }
+impl ShardlabStore {
+    fn new(setting: EngineConfig, dir: &Path, syncs: bool) -> Self {
+        let (engine, _) = DiskEngine::open(setting, StorageBugs::default(), &Files::default());
+        let disk = Disk::new(dir, syncs);
+        Self { engine, disk, reads: Vec::new(), unacked_writes: 0, answer: None }
     }
 
-    fn take(&mut self, out: Out) {
+    fn handle_output(&mut self, out: EngineOutput) {
         if !out.changes.is_empty() {
             self.disk.apply(out.changes);
-            self.written += 1;
+            self.unacked_writes += 1;
         }
         self.reads.extend(out.reads);
-        if let Some((_, answer, _)) = out.answers.into_iter().next() {
+        if let Some((_, answer, _)) = out.responses.into_iter().next() {
             self.answer = Some(answer);
         }
     }
 
     /// Ends a read or a write; false if nothing is under way.
     fn step(&mut self) -> bool {
-        let mut out = Out::default();
+        let mut out = EngineOutput::default();
         if let Some(read) = self.reads.pop() {
             let blocks = self.disk.read(&read);
-            self.engine.fetched(read.id, &blocks, &mut out);
-        } else if self.written > 0 {
-            self.written -= 1;
-            self.engine.landed(&mut out);
+            self.engine.on_read_complete(read.id, &blocks, &mut out);
+        } else if self.unacked_writes > 0 {
+            self.unacked_writes -= 1;
+            self.engine.on_write_complete(&mut out);
         } else {
             return false;
         }
-        self.take(out);
+        self.handle_output(out);
         true
     }
 
-    fn ask(&mut self, op: Op) -> Answer {
-        let mut out = Out::default();
-        self.engine.ask(0, op, &mut out);
-        self.take(out);
+    fn execute(&mut self, op: StorageOp) -> StorageResponse {
+        let mut out = EngineOutput::default();
+        self.engine.submit(0, op, &mut out);
+        self.handle_output(out);
         loop {
             if let Some(answer) = self.answer.take() {
                 return answer;
@@ -107,17 +108,19 @@ impl Own {
     }
 }
 
-impl Store for Own {
+impl Store for ShardlabStore {
     fn put(&mut self, key: u32, _: u32) {
-        self.ask(Op::Put(key.into(), VALUE as u32));
+        self.execute(StorageOp::Put(key.into(), VALUE_BYTES as u32));
     }
 
     fn get(&mut self, key: u32) -> Option<u32> {
-        let Answer::Found(found) = self.ask(Op::Get(key.into())) else { return None };
+        let StorageResponse::Found(found) = self.execute(StorageOp::Get(key.into())) else {
+            return None;
+        };
         Some(number(&value(found?.seq)))
     }
 
-    fn settle(&mut self) {
+    fn quiesce(&mut self) {
         while self.step() {}
     }
 }
@@ -134,8 +137,8 @@ struct Fjall {
 }
 
 impl Fjall {
-    fn new(folder: &Path, syncs: bool) -> Self {
-        let database = fjall::Database::builder(folder).cache_size(CACHE).open().expect("a folder");
+    fn new(dir: &Path, syncs: bool) -> Self {
+        let database = fjall::Database::builder(dir).cache_size(CACHE).open().expect("a folder");
         let plain = || {
             KeyspaceCreateOptions::default()
                 .max_memtable_size(MEMTABLE)
@@ -147,18 +150,18 @@ impl Fjall {
 }
 
 impl Store for Fjall {
-    fn put(&mut self, of: u32, number: u32) {
-        self.rows.insert(key(of), value(number)).expect("a write");
+    fn put(&mut self, key_id: u32, number: u32) {
+        self.rows.insert(key(key_id), value(number)).expect("a write");
         if self.syncs {
             self.database.persist(PersistMode::SyncData).expect("a disk");
         }
     }
 
-    fn get(&mut self, of: u32) -> Option<u32> {
-        self.rows.get(key(of)).expect("a read").map(|value| number(&value))
+    fn get(&mut self, key_id: u32) -> Option<u32> {
+        self.rows.get(key(key_id)).expect("a read").map(|value| number(&value))
     }
 
-    fn settle(&mut self) {
+    fn quiesce(&mut self) {
         // Its writer can keep the thread away that should lay a full memtable aside.
         if self.database.write_buffer_size() > MEMTABLE {
             self.rows.rotate_memtable_and_wait().expect("a disk");
@@ -173,7 +176,8 @@ impl Store for Fjall {
     }
 }
 
-const ROWS: TableDefinition<'_, &[u8; KEY], &[u8; VALUE]> = TableDefinition::new("rows");
+const ROWS: TableDefinition<'_, &[u8; KEY_BYTES], &[u8; VALUE_BYTES]> =
+    TableDefinition::new("rows");
 
 struct Redb {
     database: redb::Database,
@@ -181,9 +185,9 @@ struct Redb {
 }
 
 impl Redb {
-    fn new(folder: &Path, syncs: bool) -> Self {
+    fn new(dir: &Path, syncs: bool) -> Self {
         let mut builder = redb::Database::builder();
-        let database = builder.set_cache_size(CACHE as usize).create(folder.join("redb"));
+        let database = builder.set_cache_size(CACHE as usize).create(dir.join("redb"));
         let mut it = Self { database: database.expect("a new file"), syncs };
         it.write(|_| {}, Durability::Immediate);
         it
@@ -191,7 +195,7 @@ impl Redb {
 
     fn write(
         &mut self,
-        work: impl FnOnce(&mut redb::Table<'_, &[u8; KEY], &[u8; VALUE]>),
+        work: impl FnOnce(&mut redb::Table<'_, &[u8; KEY_BYTES], &[u8; VALUE_BYTES]>),
         durability: Durability,
     ) {
         let mut transaction = self.database.begin_write().expect("one writer");
@@ -202,23 +206,23 @@ impl Redb {
 }
 
 impl Store for Redb {
-    fn put(&mut self, of: u32, number: u32) {
+    fn put(&mut self, key_id: u32, number: u32) {
         let durability = if self.syncs { Durability::Immediate } else { Durability::None };
         self.write(
             |rows| {
-                rows.insert(&key(of), &value(number)).expect("a write");
+                rows.insert(&key(key_id), &value(number)).expect("a write");
             },
             durability,
         );
     }
 
-    fn get(&mut self, of: u32) -> Option<u32> {
+    fn get(&mut self, key_id: u32) -> Option<u32> {
         let transaction = self.database.begin_read().expect("a read");
         let rows = transaction.open_table(ROWS).expect("a table");
-        rows.get(&key(of)).expect("a read").map(|found| number(found.value()))
+        rows.get(&key(key_id)).expect("a read").map(|found| number(found.value()))
     }
 
-    fn settle(&mut self) {
+    fn quiesce(&mut self) {
         self.write(|_| {}, Durability::Immediate);
     }
 }

@@ -14,17 +14,17 @@ use std::path::{Path, PathBuf};
 use rustix::time::{ClockId, clock_gettime};
 use shardlab::base::Rng;
 
-use crate::measure::say;
+use crate::measure::report_target;
 use engines::ENGINES;
 
 const COUNT: u32 = 100_000;
 const ROUNDS: usize = 5;
 /// A key and a value.
-const ROW: f64 = (files::KEY + files::VALUE) as f64;
+const ROW: f64 = (files::KEY_BYTES + files::VALUE_BYTES) as f64;
 
 /// Microseconds per write and read, and write, read and space amplification.
 #[derive(Clone, Copy, Default)]
-struct Took {
+struct EngineStats {
     write: f64,
     read: f64,
     written: f64,
@@ -33,21 +33,21 @@ struct Took {
 }
 
 pub(crate) fn store() -> bool {
-    let folder = folder();
+    let dir = dir();
     println!(
         "store: {COUNT} random writes and as many random reads; files of all engines in {}",
-        folder.display()
+        dir.display()
     );
-    let mut held = true;
+    let mut passed = true;
     for (syncs, what) in [(false, "handed to the system"), (true, "synced")] {
         println!("each write {what}{}", if syncs { "" } else { " (redb: kept in memory)" });
-        let mut all = [[Took::default(); ENGINES.len()]; ROUNDS];
+        let mut all = [[EngineStats::default(); ENGINES.len()]; ROUNDS];
         for round in &mut all {
-            for (took, (_, open)) in round.iter_mut().zip(ENGINES) {
-                *took = measure(&folder, |folder| open(folder, syncs));
+            for (stats, (_, open)) in round.iter_mut().zip(ENGINES) {
+                *stats = measure(&dir, |dir| open(dir, syncs));
             }
         }
-        let median = |at: usize, of: fn(&Took) -> f64| {
+        let median = |at: usize, of: fn(&EngineStats) -> f64| {
             let mut all = all.map(|round| of(&round[at]));
             all.sort_by(f64::total_cmp);
             all[ROUNDS / 2]
@@ -68,54 +68,54 @@ pub(crate) fn store() -> bool {
         }
         for own in [0, 1] {
             for (what, of) in
-                [("writes", (|it| it.write) as fn(&Took) -> f64), ("reads", |it| it.read)]
+                [("writes", (|it| it.write) as fn(&EngineStats) -> f64), ("reads", |it| it.read)]
             {
                 let ratio = median(own, of) / median(2, of).min(median(3, of));
                 let label = format!("{what} of the {} beside the better peer", ENGINES[own].0);
-                held &= say(&label, &format!("{ratio:.2}"), "at most 2", ratio <= 2.0);
+                passed &= report_target(&label, &format!("{ratio:.2}"), "at most 2", ratio <= 2.0);
             }
         }
     }
-    let _ = std::fs::remove_dir_all(folder);
-    held
+    let _ = std::fs::remove_dir_all(dir);
+    passed
 }
 
 /// Prefers tmpfs, to exclude disk noise.
-fn folder() -> PathBuf {
+fn dir() -> PathBuf {
     let memory = Path::new("/dev/shm");
     let parent = if memory.is_dir() { memory.into() } else { std::env::temp_dir() };
     parent.join(format!("shardlab-store-{}", std::process::id()))
 }
 
-fn measure(folder: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> Took {
-    let _ = std::fs::remove_dir_all(folder);
-    std::fs::create_dir_all(folder).expect("a folder for the files");
-    let mut store = open(folder);
+fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> EngineStats {
+    let _ = std::fs::remove_dir_all(dir);
+    std::fs::create_dir_all(dir).expect("a folder for the files");
+    let mut store = open(dir);
     let mut newest = vec![None; COUNT as usize];
     let mut rng = Rng::derive(17, 1);
-    let (before, started) = (moved(), now());
+    let (before, started) = (io_bytes(), now());
     for number in 1..=COUNT {
         let key = rng.below(u64::from(COUNT)) as u32;
         store.put(key, number);
         newest[key as usize] = Some(number);
     }
-    store.settle();
-    let (between, write) = (moved(), now() - started);
+    store.quiesce();
+    let (between, write) = (io_bytes(), now() - started);
     let live = newest.iter().flatten().count() as f64 * ROW;
-    let space = size(folder) as f64 / live;
+    let space = size(dir) as f64 / live;
     let started = now();
     for _ in 0..COUNT {
         let key = rng.below(u64::from(COUNT)) as u32;
         assert_eq!(store.get(key), newest[key as usize], "a read of key {key}");
     }
     let read = now() - started;
-    let (after, each) = (moved(), 1e6 / f64::from(COUNT));
-    let asked = f64::from(COUNT) * ROW;
-    Took {
+    let (after, each) = (io_bytes(), 1e6 / f64::from(COUNT));
+    let logical_bytes = f64::from(COUNT) * ROW;
+    EngineStats {
         write: write * each,
         read: read * each,
-        written: (between.1 - before.1) as f64 / asked,
-        fetched: (after.0 - between.0) as f64 / asked,
+        written: (between.1 - before.1) as f64 / logical_bytes,
+        fetched: (after.0 - between.0) as f64 / logical_bytes,
         space,
     }
 }
@@ -127,7 +127,7 @@ fn now() -> f64 {
 }
 
 /// How many bytes this process has read and written so far, as Linux counts them; elsewhere nothing.
-fn moved() -> (u64, u64) {
+fn io_bytes() -> (u64, u64) {
     let text = std::fs::read_to_string("/proc/self/io").unwrap_or_default();
     let line =
         |name: &str| text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok());
@@ -135,8 +135,8 @@ fn moved() -> (u64, u64) {
 }
 
 /// What all files in a folder take on the disk.
-fn size(folder: &Path) -> u64 {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+fn size(dir: &Path) -> u64 {
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
     let size = |entry: std::fs::DirEntry| match entry.metadata() {
         Ok(it) if it.is_dir() => size(&entry.path()),
         Ok(it) => it.blocks() * 512,

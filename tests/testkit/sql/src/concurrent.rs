@@ -37,7 +37,7 @@ fn condition(rng: &mut Rng) -> String {
 
 /// A random statement on `test`.
 pub fn statement(rng: &mut Rng) -> String {
-    let back = "returning id || '=' || value || '/' || coalesce(code, 0)";
+    let returning = "returning id || '=' || value || '/' || coalesce(code, 0)";
     let filter = condition(rng);
     let (id, value) = (rng.between(1, 6), 10 * rng.between(1, 4));
     let code = rng.between(1, 7);
@@ -45,43 +45,47 @@ pub fn statement(rng: &mut Rng) -> String {
         0..=3 => format!("{ALL} where {filter}"),
         4 | 5 => {
             let strength = ["update", "no key update", "share", "key share"][rng.below(4) as usize];
-            let busy = ["", "", " nowait", " skip locked"][rng.below(4) as usize];
-            format!("{ALL} where {filter} for {strength}{busy}")
+            let wait_policy = ["", "", " nowait", " skip locked"][rng.below(4) as usize];
+            format!("{ALL} where {filter} for {strength}{wait_policy}")
         }
-        6 | 7 => format!("update test set value = value + 5 where {filter} {back}"),
-        8 | 9 => format!("update test set value = {value} where {filter} {back}"),
-        10 => format!("update test set code = {code} where id = {id} {back}"),
-        11 => format!("delete from test where {filter} {back}"),
-        12 | 13 => format!("insert into test values ({id}, {value}, {code}) {back}"),
+        6 | 7 => format!("update test set value = value + 5 where {filter} {returning}"),
+        8 | 9 => format!("update test set value = {value} where {filter} {returning}"),
+        10 => format!("update test set code = {code} where id = {id} {returning}"),
+        11 => format!("delete from test where {filter} {returning}"),
+        12 | 13 => format!("insert into test values ({id}, {value}, {code}) {returning}"),
         14 => {
-            format!("insert into test values ({id}, {value}, {code}) on conflict do nothing {back}")
+            format!(
+                "insert into test values ({id}, {value}, {code}) on conflict do nothing {returning}"
+            )
         }
         _ => format!(
-            "insert into test values ({id}, {value}, {id}) on conflict (id) do update set value = test.value + 1 {back}"
+            "insert into test values ({id}, {value}, {id}) on conflict (id) do update set value = test.value + 1 {returning}"
         ),
     }
 }
 
 /// A random statement that exercises the foreign key from `child` to `test`.
-pub fn linked(rng: &mut Rng) -> String {
-    let (id, up) = (rng.between(1, 6), rng.between(1, 5));
-    let back = "returning id || '=' || coalesce(up, 0)";
+pub fn foreign_key_statement(rng: &mut Rng) -> String {
+    let (id, parent_id) = (rng.between(1, 6), rng.between(1, 5));
+    let returning = "returning id || '=' || coalesce(up, 0)";
     match rng.below(14) {
-        0 | 1 => format!("{ALL} where id = {up}"),
+        0 | 1 => format!("{ALL} where id = {parent_id}"),
         2 => ALL_CHILDREN.into(),
-        3 => format!("{ALL_CHILDREN} where up = {up}"),
-        4 | 5 => format!("insert into child values ({id}, {up}) {back}"),
-        6 | 7 => format!("update child set up = {up} where id = {id} {back}"),
-        8 => format!("delete from child where up = {up} {back}"),
-        9 => format!("delete from test where id = {up} returning id || '=' || value"),
-        10 => format!("update test set id = {id} where id = {up} returning id || '=' || value"),
+        3 => format!("{ALL_CHILDREN} where up = {parent_id}"),
+        4 | 5 => format!("insert into child values ({id}, {parent_id}) {returning}"),
+        6 | 7 => format!("update child set up = {parent_id} where id = {id} {returning}"),
+        8 => format!("delete from child where up = {parent_id} {returning}"),
+        9 => format!("delete from test where id = {parent_id} returning id || '=' || value"),
+        10 => {
+            format!("update test set id = {id} where id = {parent_id} returning id || '=' || value")
+        }
         11 => format!(
-            "update test set value = value + 1 where id = {up} returning id || '=' || value"
+            "update test set value = value + 1 where id = {parent_id} returning id || '=' || value"
         ),
         12 => format!("insert into test values ({id}, 10, {id}) returning id || '=' || value"),
         _ => {
             let strength = ["update", "no key update", "share", "key share"][rng.below(4) as usize];
-            format!("{ALL} where id = {up} for {strength}")
+            format!("{ALL} where id = {parent_id} for {strength}")
         }
     }
 }

@@ -15,12 +15,12 @@ pub fn cluster(shards: usize, setup: &str) -> Cluster {
 
 /// Executes statements that must succeed, and returns the reply to the last one.
 pub fn reply(cluster: &mut Cluster, sql: &str) -> Reply {
-    cluster.run(sql).unwrap_or_else(|it| panic!("{}", it.shown(sql))).pop().unwrap_or_default()
+    cluster.run(sql).unwrap_or_else(|it| panic!("{}", it.render(sql))).pop().unwrap_or_default()
 }
 
 /// The rows of [`reply`] in psql's unaligned format.
 pub fn rows(cluster: &mut Cluster, sql: &str) -> Vec<String> {
     let cells =
-        |row: &[Value]| row.iter().map(|it| it.shown(Dialect::Postgres)).collect::<Vec<_>>();
+        |row: &[Value]| row.iter().map(|it| it.to_text(Dialect::Postgres)).collect::<Vec<_>>();
     reply(cluster, sql).rows.iter().map(|row| cells(row).join("|")).collect()
 }

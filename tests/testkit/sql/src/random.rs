@@ -6,7 +6,7 @@
 use shardlab_base::Rng;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Question {
+pub struct GeneratedQuery {
     pub sql: String,
     /// Whether row order is significant.
     pub is_ordered: bool,
@@ -20,9 +20,9 @@ struct Column {
 }
 
 #[derive(Debug)]
-pub struct Questions {
+pub struct QueryGenerator {
     rng: Rng,
-    names: u32,
+    alias_count: u32,
 }
 
 /// Tables and their columns. Names of text columns start with `s`.
@@ -35,17 +35,17 @@ const TABLES: [(&str, &[&str]); 4] = [
 
 const WORDS: [&str; 8] = ["", "a", "ab", "abc", "b", "B", "x%y", "zz"];
 
-impl Questions {
+impl QueryGenerator {
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self { rng: Rng::derive(seed, 7), names: 0 }
+        Self { rng: Rng::derive(seed, 7), alias_count: 0 }
     }
 
     fn below(&mut self, count: u64) -> u64 {
         self.rng.below(count)
     }
 
-    fn one<T: Clone>(&mut self, list: &[T]) -> T {
+    fn choose<T: Clone>(&mut self, list: &[T]) -> T {
         list[self.below(list.len() as u64) as usize].clone()
     }
 
@@ -53,17 +53,17 @@ impl Questions {
         self.below(100) < percent
     }
 
-    fn number(&mut self) -> String {
+    fn integer_literal(&mut self) -> String {
         if self.chance(10) { "NULL".into() } else { (self.below(12) as i64 - 2).to_string() }
     }
 
-    fn word(&mut self) -> String {
-        if self.chance(8) { "NULL".into() } else { format!("'{}'", self.one(&WORDS)) }
+    fn text_literal(&mut self) -> String {
+        if self.chance(8) { "NULL".into() } else { format!("'{}'", self.choose(&WORDS)) }
     }
 
     /// Statements that create and populate the tables.
-    pub fn tables(&mut self) -> Vec<String> {
-        let mut made = Vec::new();
+    pub fn setup_statements(&mut self) -> Vec<String> {
+        let mut statements = Vec::new();
         for (name, columns) in TABLES {
             let kind = |column: &&str| match column.as_bytes()[0] {
                 b's' => format!("{column} TEXT"),
@@ -71,10 +71,10 @@ impl Questions {
                 b'k' => format!("{column} INTEGER PRIMARY KEY"),
                 _ => format!("{column} INTEGER"),
             };
-            let columns_said: Vec<String> = columns.iter().map(kind).collect();
-            made.push(format!("CREATE TABLE {name} ({})", columns_said.join(", ")));
+            let column_defs: Vec<String> = columns.iter().map(kind).collect();
+            statements.push(format!("CREATE TABLE {name} ({})", column_defs.join(", ")));
             if self.chance(40) {
-                made.push(format!(
+                statements.push(format!(
                     "CREATE INDEX {name}_i ON {name} ({}, {})",
                     columns[1], columns[0]
                 ));
@@ -83,39 +83,39 @@ impl Questions {
                 let mut values = Vec::new();
                 for column in columns {
                     values.push(match column.as_bytes()[0] {
-                        b's' => self.word(),
+                        b's' => self.text_literal(),
                         // Halves, so that sums are exact in any order.
                         b'r' => format!("{}.5", self.below(9)),
                         b'k' => row.to_string(),
-                        _ => self.number(),
+                        _ => self.integer_literal(),
                     });
                 }
-                made.push(format!("INSERT INTO {name} VALUES ({})", values.join(", ")));
+                statements.push(format!("INSERT INTO {name} VALUES ({})", values.join(", ")));
             }
         }
-        made
+        statements
     }
 
-    pub fn question(&mut self) -> Question {
-        self.names = 0;
+    pub fn next_query(&mut self) -> GeneratedQuery {
+        self.alias_count = 0;
         if self.chance(12) {
-            return self.set();
+            return self.set_operation();
         }
         let (sql, count) = self.select(&[], 2, None);
-        self.finished(sql, count)
+        self.add_order_and_limit(sql, count)
     }
 
-    fn finished(&mut self, sql: String, count: usize) -> Question {
+    fn add_order_and_limit(&mut self, sql: String, count: usize) -> GeneratedQuery {
         if !self.chance(40) {
-            return Question { sql, is_ordered: false };
+            return GeneratedQuery { sql, is_ordered: false };
         }
-        let mut keys: Vec<String> = (1..=count).map(|at| at.to_string()).collect();
+        let mut keys: Vec<String> = (1..=count).map(|index| index.to_string()).collect();
         for key in &mut keys {
             if self.chance(30) {
                 *key += " DESC";
             }
             if self.chance(15) {
-                *key += self.one(&[" NULLS FIRST", " NULLS LAST"]);
+                *key += self.choose(&[" NULLS FIRST", " NULLS LAST"]);
             }
         }
         let mut sql = format!("{sql} ORDER BY {}", keys.join(", "));
@@ -125,30 +125,30 @@ impl Questions {
                 sql += &format!(" OFFSET {}", self.below(5));
             }
         }
-        Question { sql, is_ordered: true }
+        GeneratedQuery { sql, is_ordered: true }
     }
 
-    fn set(&mut self) -> Question {
+    fn set_operation(&mut self) -> GeneratedQuery {
         let width = 1 + self.below(2) as usize;
         let mut sql = self.select(&[], 1, Some(width)).0;
         for _ in 0..1 + self.below(3) {
-            let operator = self.one(&["UNION", "UNION ALL", "EXCEPT", "INTERSECT"]);
+            let operator = self.choose(&["UNION", "UNION ALL", "EXCEPT", "INTERSECT"]);
             sql += &format!(" {operator} {}", self.select(&[], 1, Some(width)).0);
         }
-        self.finished(sql, width)
+        self.add_order_and_limit(sql, width)
     }
 
     /// A FROM clause and the columns that it brings into scope.
-    fn sources(&mut self, outer: &[Column], depth: u32) -> (String, Vec<Column>) {
-        let mut said = String::new();
+    fn table_expression(&mut self, outer: &[Column], depth: u32) -> (String, Vec<Column>) {
+        let mut sql = String::new();
         let mut columns: Vec<Column> = Vec::new();
         let count = 1 + self.below(3);
-        for at in 0..count {
-            let (table, names) = self.one(&TABLES);
-            self.names += 1;
-            let alias = format!("x{}", self.names);
+        for index in 0..count {
+            let (table, names) = self.choose(&TABLES);
+            self.alias_count += 1;
+            let alias = format!("x{}", self.alias_count);
             let mut source = format!("{table} AS {alias}");
-            let mut own: Vec<Column> = names
+            let mut source_columns: Vec<Column> = names
                 .iter()
                 .map(|name| Column {
                     name: format!("{alias}.{name}"),
@@ -157,51 +157,51 @@ impl Questions {
                 .collect();
             if depth > 0 && self.chance(12) {
                 let inner = self.select(&[], 0, Some(2)).0;
-                source = format!("(SELECT * FROM ({inner}) AS y{0}) AS {alias}", self.names);
+                source = format!("(SELECT * FROM ({inner}) AS y{0}) AS {alias}", self.alias_count);
                 // The derived table's column names are unknown, so it only affects cardinality.
-                own.clear();
+                source_columns.clear();
             }
-            if at == 0 {
-                said = source;
-                columns = own;
+            if index == 0 {
+                sql = source;
+                columns = source_columns;
                 continue;
             }
             let mut kinds =
                 vec![", ", " CROSS JOIN ", " JOIN ", " JOIN ", " LEFT JOIN ", " LEFT JOIN "];
             // SQLite 3.40 mishandles a RIGHT or FULL JOIN after a join with an always-false
             // condition.
-            if at == 1 {
+            if index == 1 {
                 kinds.extend([" RIGHT JOIN ", " FULL JOIN "]);
             }
-            let kind = self.one(&kinds);
+            let kind = self.choose(&kinds);
             let numbers = |list: &[Column]| -> Vec<String> {
                 list.iter().filter(|it| !it.is_text).map(|it| it.name.clone()).collect()
             };
-            let (left, right) = (numbers(&columns), numbers(&own));
-            columns.append(&mut own);
+            let (left, right) = (numbers(&columns), numbers(&source_columns));
+            columns.append(&mut source_columns);
             // A comma binds more loosely than JOIN and would hide earlier tables from later ON
             // clauses.
-            let kind = if kind == ", " && at + 1 < count { " CROSS JOIN " } else { kind };
-            said += &format!("{kind}{source}");
+            let kind = if kind == ", " && index + 1 < count { " CROSS JOIN " } else { kind };
+            sql += &format!("{kind}{source}");
             if kind.contains("CROSS") || kind == ", " {
                 continue;
             }
             let mut on = if left.is_empty() || right.is_empty() || self.chance(8) {
                 self.condition(&columns, outer, 0)
             } else {
-                format!("{} = {}", self.one(&left), self.one(&right))
+                format!("{} = {}", self.choose(&left), self.choose(&right))
             };
             if self.chance(25) {
                 on += &format!(" AND {}", self.condition(&columns, outer, 0));
             }
-            said += &format!(" ON {on}");
+            sql += &format!(" ON {on}");
         }
-        (said, columns)
+        (sql, columns)
     }
 
     /// A SELECT and its column count.
     fn select(&mut self, outer: &[Column], depth: u32, width: Option<usize>) -> (String, usize) {
-        let (from, columns) = self.sources(outer, depth);
+        let (from, columns) = self.table_expression(outer, depth);
         let filter = if self.chance(70) {
             format!(" WHERE {}", self.condition(&columns, outer, depth))
         } else {
@@ -210,20 +210,20 @@ impl Questions {
         let width = width.unwrap_or(1 + self.below(4) as usize);
         if !self.chance(35) {
             let items: Vec<String> =
-                (0..width).map(|_| self.value(&columns, outer, depth)).collect();
+                (0..width).map(|_| self.scalar_expr(&columns, outer, depth)).collect();
             let distinct = if self.chance(20) { "DISTINCT " } else { "" };
             return (format!("SELECT {distinct}{} FROM {from}{filter}", items.join(", ")), width);
         }
         let mut keys = Vec::new();
         for _ in 0..self.below(3) {
             if !columns.is_empty() {
-                keys.push(self.one(&columns));
+                keys.push(self.choose(&columns));
             }
         }
         let mut items = Vec::new();
         for _ in 0..width {
             items.push(if !keys.is_empty() && self.chance(40) {
-                self.one(&keys).name
+                self.choose(&keys).name
             } else {
                 self.aggregate(&columns, outer)
             });
@@ -252,67 +252,70 @@ impl Questions {
         let distinct = if self.chance(20) { "DISTINCT " } else { "" };
         match self.below(6) {
             0 => "count(*)".into(),
-            1 => format!("count({distinct}{})", self.value(columns, outer, 0)),
-            2 => format!("min({})", self.value(columns, outer, 0)),
-            3 => format!("max({})", self.value(columns, outer, 0)),
-            4 => format!("sum({distinct}{})", self.integer(columns, 1)),
-            _ => format!("avg({distinct}{})", self.integer(columns, 1)),
+            1 => format!("count({distinct}{})", self.scalar_expr(columns, outer, 0)),
+            2 => format!("min({})", self.scalar_expr(columns, outer, 0)),
+            3 => format!("max({})", self.scalar_expr(columns, outer, 0)),
+            4 => format!("sum({distinct}{})", self.numeric_expr(columns, 1)),
+            _ => format!("avg({distinct}{})", self.numeric_expr(columns, 1)),
         }
     }
 
     fn comparison(&mut self) -> &'static str {
-        self.one(&["=", "<>", "<", "<=", ">", ">="])
+        self.choose(&["=", "<>", "<", "<=", ">", ">="])
     }
 
-    fn named(&mut self, columns: &[Column], is_text: bool) -> Option<String> {
-        let fit: Vec<&Column> = columns.iter().filter(|it| it.is_text == is_text).collect();
-        if fit.is_empty() { None } else { Some(self.one(&fit).name.clone()) }
+    fn choose_column(&mut self, columns: &[Column], is_text: bool) -> Option<String> {
+        let candidates: Vec<&Column> = columns.iter().filter(|it| it.is_text == is_text).collect();
+        if candidates.is_empty() { None } else { Some(self.choose(&candidates).name.clone()) }
     }
 
-    fn integer(&mut self, columns: &[Column], depth: u32) -> String {
+    fn numeric_expr(&mut self, columns: &[Column], depth: u32) -> String {
         if depth == 0 || self.chance(50) {
-            let column = if self.chance(80) { self.named(columns, false) } else { None };
-            return column.unwrap_or_else(|| self.number());
+            let column = if self.chance(80) { self.choose_column(columns, false) } else { None };
+            return column.unwrap_or_else(|| self.integer_literal());
         }
         let depth = depth - 1;
-        let one = self.integer(columns, depth);
+        let left = self.numeric_expr(columns, depth);
         match self.below(8) {
-            0 => format!("({one} + {})", self.integer(columns, depth)),
-            1 => format!("({one} - {})", self.integer(columns, depth)),
-            2 => format!("({one} * {})", self.integer(columns, depth)),
-            3 => format!("coalesce({one}, {})", self.integer(columns, depth)),
-            4 => format!("abs({one})"),
-            5 => format!("nullif({one}, {})", self.integer(columns, depth)),
-            6 => format!("- {one}"),
+            0 => format!("({left} + {})", self.numeric_expr(columns, depth)),
+            1 => format!("({left} - {})", self.numeric_expr(columns, depth)),
+            2 => format!("({left} * {})", self.numeric_expr(columns, depth)),
+            3 => format!("coalesce({left}, {})", self.numeric_expr(columns, depth)),
+            4 => format!("abs({left})"),
+            5 => format!("nullif({left}, {})", self.numeric_expr(columns, depth)),
+            6 => format!("- {left}"),
             _ => {
                 let condition = self.condition(columns, &[], 0);
                 format!(
-                    "CASE WHEN {condition} THEN {one} ELSE {} END",
-                    self.integer(columns, depth)
+                    "CASE WHEN {condition} THEN {left} ELSE {} END",
+                    self.numeric_expr(columns, depth)
                 )
             }
         }
     }
 
-    fn text(&mut self, columns: &[Column]) -> String {
-        let column = if self.chance(80) { self.named(columns, true) } else { None };
-        let text = column.unwrap_or_else(|| self.word());
+    fn text_expr(&mut self, columns: &[Column]) -> String {
+        let column = if self.chance(80) { self.choose_column(columns, true) } else { None };
+        let text = column.unwrap_or_else(|| self.text_literal());
         match self.below(10) {
-            0 => format!("({text} || {})", self.word()),
+            0 => format!("({text} || {})", self.text_literal()),
             1 => format!("upper({text})"),
             2 => format!("substr({text}, {}, 2)", 1 + self.below(3)),
             _ => text,
         }
     }
 
-    fn value(&mut self, columns: &[Column], outer: &[Column], depth: u32) -> String {
+    fn scalar_expr(&mut self, columns: &[Column], outer: &[Column], depth: u32) -> String {
         if depth > 0 && self.chance(10) {
-            let all: Vec<Column> = columns.iter().chain(outer).cloned().collect();
-            let (from, own) = self.sources(&all, 0);
-            let filter = self.condition(&own, &all, 0);
-            return format!("(SELECT {} FROM {from} WHERE {filter})", self.aggregate(&own, &all));
+            let scope: Vec<Column> = columns.iter().chain(outer).cloned().collect();
+            let (from, source_columns) = self.table_expression(&scope, 0);
+            let filter = self.condition(&source_columns, &scope, 0);
+            return format!(
+                "(SELECT {} FROM {from} WHERE {filter})",
+                self.aggregate(&source_columns, &scope)
+            );
         }
-        if self.chance(30) { self.text(columns) } else { self.integer(columns, 2) }
+        if self.chance(30) { self.text_expr(columns) } else { self.numeric_expr(columns, 2) }
     }
 
     fn condition(&mut self, columns: &[Column], outer: &[Column], depth: u32) -> String {
@@ -325,50 +328,56 @@ impl Questions {
             columns
         };
         if self.chance(25) {
-            let (one, other) =
+            let (left, right) =
                 (self.condition(columns, outer, 0), self.condition(columns, outer, depth));
-            return format!("({one} {} {other})", self.one(&["AND", "OR"]));
+            return format!("({left} {} {right})", self.choose(&["AND", "OR"]));
         }
         let not = if self.chance(20) { "NOT " } else { "" };
         match self.below(if depth > 0 { 12 } else { 9 }) {
-            0 => format!("{not}{} IS NULL", self.integer(columns, 1)),
+            0 => format!("{not}{} IS NULL", self.numeric_expr(columns, 1)),
             1 => {
-                let (low, high) = (self.integer(columns, 0), self.integer(columns, 0));
-                format!("{} {not}BETWEEN {low} AND {high}", self.integer(columns, 1))
+                let (low, high) = (self.numeric_expr(columns, 0), self.numeric_expr(columns, 0));
+                format!("{} {not}BETWEEN {low} AND {high}", self.numeric_expr(columns, 1))
             }
             2 => {
-                let list: Vec<String> = (0..1 + self.below(4)).map(|_| self.number()).collect();
-                format!("{} {not}IN ({})", self.integer(columns, 0), list.join(", "))
+                let list: Vec<String> =
+                    (0..1 + self.below(4)).map(|_| self.integer_literal()).collect();
+                format!("{} {not}IN ({})", self.numeric_expr(columns, 0), list.join(", "))
             }
             3 => format!(
                 "{} {not}LIKE '{}'",
-                self.text(columns),
-                self.one(&["a%", "%b%", "_", "%", "a_c", ""])
+                self.text_expr(columns),
+                self.choose(&["a%", "%b%", "_", "%", "a_c", ""])
             ),
-            4 => format!("{} {} {}", self.text(columns), self.comparison(), self.text(columns)),
+            4 => format!(
+                "{} {} {}",
+                self.text_expr(columns),
+                self.comparison(),
+                self.text_expr(columns)
+            ),
             9 => {
-                let all: Vec<Column> = columns.iter().chain(outer).cloned().collect();
-                let (from, own) = self.sources(&all, 0);
+                let scope: Vec<Column> = columns.iter().chain(outer).cloned().collect();
+                let (from, source_columns) = self.table_expression(&scope, 0);
                 format!(
                     "{not}EXISTS (SELECT 1 FROM {from} WHERE {})",
-                    self.condition(&own, &all, 0)
+                    self.condition(&source_columns, &scope, 0)
                 )
             }
             10 => {
-                let all: Vec<Column> = columns.iter().chain(outer).cloned().collect();
-                let (from, own) = self.sources(&all, 0);
-                let filter = self.condition(&own, &all, 0);
+                let scope: Vec<Column> = columns.iter().chain(outer).cloned().collect();
+                let (from, source_columns) = self.table_expression(&scope, 0);
+                let filter = self.condition(&source_columns, &scope, 0);
                 format!(
                     "{} {not}IN (SELECT {} FROM {from} WHERE {filter})",
-                    self.integer(columns, 0),
-                    self.integer(&own, 1)
+                    self.numeric_expr(columns, 0),
+                    self.numeric_expr(&source_columns, 1)
                 )
             }
             _ => format!(
                 "{not}{} {} {}",
-                self.integer(columns, 1),
+                self.numeric_expr(columns, 1),
                 self.comparison(),
-                self.integer(columns, 1)
+                self.numeric_expr(columns, 1)
             ),
         }
     }

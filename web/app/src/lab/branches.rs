@@ -6,20 +6,20 @@ use leptos::prelude::*;
 use super::stage::{Halted, Stage};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{Compared, Comparison, Session};
+use shardlab_ui::player::fact::{Session, TraceDiff, TraceDiffStatus};
 use shardlab_ui::views::event::EventList;
 use shardlab_ui::widgets::button::Button;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Beside {
+pub struct ComparedBranch {
     pub index: u32,
     pub name: String,
     pub text: String,
 }
 
 #[component]
-pub fn Branches(player: Player, beside: RwSignal<Option<Beside>>) -> impl IntoView {
-    let list = player.watch_slowly(Session::branches);
+pub fn Branches(player: Player, beside: RwSignal<Option<ComparedBranch>>) -> impl IntoView {
+    let list = player.watch_run(Session::branches);
     view! {
         <div class="branches" data-role="branches">
             <p class="quiet">"Fork this run, change something, and see where the two diverge."</p>
@@ -31,7 +31,7 @@ pub fn Branches(player: Player, beside: RwSignal<Option<Beside>>) -> impl IntoVi
                         .into_iter()
                         .enumerate()
                         .map(|(index, (name, text))| {
-                            let branch = Beside { index: index as u32, name, text };
+                            let branch = ComparedBranch { index: index as u32, name, text };
                             view! { <Branch player=player branch=branch beside=beside /> }
                         })
                         .collect_view()
@@ -42,70 +42,74 @@ pub fn Branches(player: Player, beside: RwSignal<Option<Beside>>) -> impl IntoVi
 }
 
 #[component]
-fn Branch(player: Player, branch: Beside, beside: RwSignal<Option<Beside>>) -> impl IntoView {
+fn Branch(
+    player: Player,
+    branch: ComparedBranch,
+    beside: RwSignal<Option<ComparedBranch>>,
+) -> impl IntoView {
     let index = branch.index;
     let name = branch.name.clone();
-    let shown = Memo::new(move |_| {
-        beside.with(|beside| beside.as_ref().is_some_and(|one| one.index == index))
+    let is_compared = Memo::new(move |_| {
+        beside.with(|beside| beside.as_ref().is_some_and(|compared| compared.index == index))
     });
     let text = StoredValue::new(branch.text.clone());
     let compare = move |()| {
-        beside.set(if shown.get_untracked() { None } else { Some(branch.clone()) });
+        beside.set(if is_compared.get_untracked() { None } else { Some(branch.clone()) });
     };
     let label =
-        Memo::new(move |_| if shown.get() { "Stop comparing" } else { "Compare" }.to_owned());
+        Memo::new(move |_| if is_compared.get() { "Stop comparing" } else { "Compare" }.to_owned());
     view! {
         <li class="branch" data-branch=index>
             <header class="panel-part-head">
                 <h3>{name}</h3>
-                <Button label="Open" class="small" role_name="branch-open" on_press=move |()| { beside.set(None); player.switch(index); } />
+                <Button label="Open" class="small" role_name="branch-open" on_press=move |()| { beside.set(None); player.switch_branch(index); } />
                 <Button label=label class="small" role_name="branch-compare" on_press=compare />
             </header>
-            <Show when=move || shown.get()><Divergence player=player text=text.get_value() /></Show>
+            <Show when=move || is_compared.get()><Divergence player=player text=text.get_value() /></Show>
         </li>
     }
 }
 
-const SLICE: u32 = 2_000;
+const EVENTS_PER_FRAME: u32 = 2_000;
 
-type Search = StoredValue<Option<Comparison>, LocalStorage>;
+type PendingDiff = StoredValue<Option<TraceDiff>, LocalStorage>;
 
 /// Compares one batch of events per frame, until the diff finishes or `pending` is disposed.
-fn compare_on(player: Player, search: Search, found: RwSignal<Compared>) {
+fn compare_incrementally(player: Player, pending: PendingDiff, status: RwSignal<TraceDiffStatus>) {
     request_animation_frame(move || {
-        let Some(Some(mut comparison)) = search.try_update_value(Option::take) else { return };
-        let compared = player.read(|session| comparison.step(session, SLICE));
-        if matches!(compared, Compared::SoFar(_)) {
-            search.set_value(Some(comparison));
-            compare_on(player, search, found);
+        let Some(Some(mut comparison)) = pending.try_update_value(Option::take) else { return };
+        let compared = player.read(|session| comparison.step(session, EVENTS_PER_FRAME));
+        if matches!(compared, TraceDiffStatus::InProgress(_)) {
+            pending.set_value(Some(comparison));
+            compare_incrementally(player, pending, status);
         }
-        found.set(compared);
+        status.set(compared);
     });
 }
 
 /// The first event at which the current run and a branch differ.
 #[component]
 fn Divergence(player: Player, text: String) -> impl IntoView {
-    let found = RwSignal::new(Compared::SoFar(0));
+    let status = RwSignal::new(TraceDiffStatus::InProgress(0));
     Effect::new(move || {
         player.text.track();
         player.halted.track();
-        let comparison = player.read(|session| Comparison::new(session, &text));
+        let comparison = player.read(|session| TraceDiff::new(session, &text));
         // The diff is owned by this effect run, so the next edit cancels it.
-        compare_on(player, StoredValue::new_local(Some(comparison)), found);
+        compare_incrementally(player, StoredValue::new_local(Some(comparison)), status);
     });
     view! {
         <div class="branch-difference" data-role="difference">
-            {move || match found.get() {
-                Compared::SoFar(same) => EitherOf4::A(view! { <p>{format!("Comparing: {} events are the same so far.", unit::grouped(same.into()))}</p> }),
-                Compared::Halts(same) => EitherOf4::B(view! { <p>{format!("{} events are the same; then a run waits before one that takes long.", unit::grouped(same.into()))}</p> }),
-                Compared::Same => EitherOf4::C(view! { <p>"Nothing differs."</p> }),
-                Compared::Differs(one) => EitherOf4::D(view! {
-                    <p>{format!("First divergence: event {}.", one.seq)}</p>
+            {move || match status.get() {
+                TraceDiffStatus::InProgress(same) => EitherOf4::A(view! { <p>{format!("Comparing: {} events are the same so far.", unit::with_commas(same.into()))}</p> }),
+                TraceDiffStatus::Halted(same) => EitherOf4::B(view! { <p>{format!("{} events are the same; then a run waits before one that takes long.", unit::with_commas(same.into()))}</p> }),
+                TraceDiffStatus::Identical => EitherOf4::C(view! { <p>"Nothing differs."</p> }),
+                TraceDiffStatus::Diverged(divergence) => EitherOf4::D(view! {
+                    <p>{format!("First divergence: event {}.", divergence.seq)}</p>
                     <h4>"Here"</h4>
-                    <EventList player=player events=Vec::from_iter(one.here) />
+                    <EventList player=player events=Vec::from_iter(divergence.here) />
                     <h4>"In the fork"</h4>
-                    <EventList player=player events=Vec::from_iter(one.there) />
+                    <EventList player=player events=Vec::from_iter(divergence.there) />
                 }),
             }}
         </div>
@@ -114,10 +118,10 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
 
 /// A branch's stage, synchronized with the main player's clock.
 #[component]
-pub fn BesideStage(player: Player, branch: Beside) -> impl IntoView {
-    let other = player.beside(&branch.text);
+pub fn BesideStage(player: Player, branch: ComparedBranch) -> impl IntoView {
+    let other = player.open_sibling(&branch.text);
     Effect::new(move || other.follow(player));
-    other.nudge();
+    other.request_frames();
     let label = format!("The fork {}", branch.name);
     view! {
         <div class="beside" data-role="beside">

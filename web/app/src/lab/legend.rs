@@ -3,38 +3,39 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::Form;
-use shardlab_ui::views::form::shape;
+use shardlab_ui::player::fact::MessageClass;
+use shardlab_ui::views::glyph::glyph_path;
 
 #[component]
 pub fn Legend(player: Player) -> impl IntoView {
     // A shape that several labs use lists all of its meanings.
     let forms = player.watch_text(move |session| {
-        let mut forms: Vec<(Form, Vec<&'static str>)> = Vec::new();
-        for (form, words) in player.labs.used_by(session).flat_map(|bench| bench.legend) {
+        let mut forms: Vec<(MessageClass, Vec<&'static str>)> = Vec::new();
+        for (form, label) in player.labs.used_by(session).flat_map(|lab_ui| lab_ui.legend) {
             match forms.iter_mut().find(|(known, _)| known == form) {
-                Some((_, said)) if said.contains(words) => {}
-                Some((_, said)) => said.push(words),
-                None => forms.push((*form, vec![*words])),
+                Some((_, labels)) if labels.contains(label) => {}
+                Some((_, labels)) => labels.push(label),
+                None => forms.push((*form, vec![*label])),
             }
         }
         forms
     });
-    let has_gauges = player.see(|scene| scene.nodes.iter().any(|node| node.queue.is_some()));
-    let gauge = |class: &'static str, path: &'static str, words: &'static str| {
+    let has_gauges =
+        player.watch_snapshot(|snapshot| snapshot.nodes.iter().any(|node| node.queue.is_some()));
+    let gauge = |class: &'static str, path: &'static str, label: &'static str| {
         view! {
-            <li><svg class="node-gauge" viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true"><path class=class d=path></path></svg>{words}</li>
+            <li><svg class="node-gauge" viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true"><path class=class d=path></path></svg>{label}</li>
         }
     };
     view! {
         <ul class="legend" hidden=move || forms.with(Vec::is_empty) aria-label="Forms of messages">
-            {move || forms.get().into_iter().map(|(form, words)| {
+            {move || forms.get().into_iter().map(|(form, label)| {
                 view! {
                     <li>
-                        <svg class=format!("flight {}", form.word()) viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
-                            <path class="flight-shape" d=shape(form, 4.5)></path>
+                        <svg class=format!("flight {}", form.name()) viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
+                            <path class="flight-shape" d=glyph_path(form, 4.5)></path>
                         </svg>
-                        {words.join(" / ")}
+                        {label.join(" / ")}
                     </li>
                 }
             }).collect_view()}

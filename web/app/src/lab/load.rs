@@ -3,76 +3,81 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{LoadCell, LoadFact, Session};
-use shardlab_ui::views::chart::{Heat, HeatMap, Scale};
+use shardlab_ui::player::fact::{ClusterLoadView, LoadCell, Session};
+use shardlab_ui::views::chart::{HeatMap, HeatMapData, HeatScale};
 
-struct What {
-    word: &'static str,
+struct LoadMetric {
+    label: &'static str,
     title: &'static str,
-    scale: Scale,
-    of: fn(&LoadCell) -> u64,
+    scale: HeatScale,
+    value: fn(&LoadCell) -> u64,
 }
 
-const WHATS: [What; 5] = [
-    What {
-        word: "Messages",
+const LOAD_METRICS: [LoadMetric; 5] = [
+    LoadMetric {
+        label: "Messages",
         title: "Messages that came to each node",
-        scale: Scale { unit: "messages/s", rate: true, wide: false },
-        of: |cell| u64::from(cell.messages),
+        scale: HeatScale { unit: "messages/s", per_second: true, log: false },
+        value: |cell| u64::from(cell.messages),
     },
-    What {
-        word: "Bytes",
+    LoadMetric {
+        label: "Bytes",
         title: "Bytes that came to each node",
-        scale: Scale { unit: "bytes/s", rate: true, wide: false },
-        of: |cell| cell.bytes,
+        scale: HeatScale { unit: "bytes/s", per_second: true, log: false },
+        value: |cell| cell.bytes,
     },
-    What {
-        word: "Answers",
+    LoadMetric {
+        label: "Answers",
         title: "Requests that each node answered",
-        scale: Scale { unit: "requests/s", rate: true, wide: false },
-        of: |cell| u64::from(cell.answered),
+        scale: HeatScale { unit: "requests/s", per_second: true, log: false },
+        value: |cell| u64::from(cell.completed),
     },
-    What {
-        word: "Latency",
+    LoadMetric {
+        label: "Latency",
         title: "Mean latency of the requests that each node answered",
-        scale: Scale { unit: "us", rate: false, wide: false },
-        of: |cell| cell.took.0.checked_div(u64::from(cell.answered)).unwrap_or(0),
+        scale: HeatScale { unit: "us", per_second: false, log: false },
+        value: |cell| cell.total_latency.0.checked_div(u64::from(cell.completed)).unwrap_or(0),
     },
-    What {
-        word: "Queue",
+    LoadMetric {
+        label: "Queue",
         title: "Longest queue at each node",
-        scale: Scale { unit: "messages", rate: false, wide: true },
-        of: |cell| u64::from(cell.line),
+        scale: HeatScale { unit: "messages", per_second: false, log: true },
+        value: |cell| u64::from(cell.peak_queue_len),
     },
 ];
 
 /// Returns the indices of the metrics that have data, and the one to show. An edit may leave the
 /// selected metric without data.
-fn shown(loads: &[LoadFact], chosen: usize) -> (Vec<usize>, usize) {
+fn resolve_metric(loads: &[ClusterLoadView], selected: usize) -> (Vec<usize>, usize) {
     let cells = || loads.iter().flat_map(|load| &load.nodes).flat_map(|(_, cells)| cells);
-    let is_known = |at: &usize| cells().any(|cell| (WHATS[*at].of)(cell) > 0);
-    let known: Vec<usize> = (0..WHATS.len()).filter(is_known).collect();
-    let first = known.first().copied().unwrap_or(0);
-    let shown = if known.contains(&chosen) { chosen } else { first };
-    (known, shown)
+    let has_data = |index: &usize| cells().any(|cell| (LOAD_METRICS[*index].value)(cell) > 0);
+    let available: Vec<usize> = (0..LOAD_METRICS.len()).filter(has_data).collect();
+    let first = available.first().copied().unwrap_or(0);
+    let shown = if available.contains(&selected) { selected } else { first };
+    (available, shown)
 }
 
 /// Returns the heat map of all clusters and the result of `resolve_metric`.
-fn heat(session: &Session, chosen: usize) -> (Heat, (Vec<usize>, usize)) {
+fn build_heat_map(session: &Session, selected: usize) -> (HeatMapData, (Vec<usize>, usize)) {
     let loads = session.loads();
-    let (known, shown) = shown(&loads, chosen);
-    let what = &WHATS[shown];
-    let several = loads.len() > 1;
+    let (available, shown) = resolve_metric(&loads, selected);
+    let metric = &LOAD_METRICS[shown];
+    let has_multiple = loads.len() > 1;
     let end = session.end().0 as f64;
-    let mut heat = Heat { title: what.title, scale: what.scale, end, ..Heat::default() };
+    let mut heat =
+        HeatMapData { title: metric.title, scale: metric.scale, end, ..HeatMapData::default() };
     for load in &loads {
-        heat.stretch = load.stretch.0 as f64;
+        heat.bucket_micros = load.bucket_width.0 as f64;
         for (node, cells) in &load.nodes {
-            heat.names.push(if several { format!("{} {node}", load.name) } else { node.clone() });
-            heat.rows.push(cells.iter().map(what.of).collect());
+            heat.names.push(if has_multiple {
+                format!("{} {node}", load.name)
+            } else {
+                node.clone()
+            });
+            heat.rows.push(cells.iter().map(metric.value).collect());
         }
     }
-    (heat, (known, shown))
+    (heat, (available, shown))
 }
 
 /// The heat map and its metric selector. Hidden if there is no data.
@@ -82,25 +87,25 @@ pub fn Load(
     /// Incremented whenever more of the trace has been aggregated.
     read: RwSignal<u64>,
 ) -> impl IntoView {
-    let chosen = RwSignal::new(0_usize);
-    let both = Memo::new(move |_| {
+    let selected = RwSignal::new(0_usize);
+    let model = Memo::new(move |_| {
         read.track();
-        let chosen = chosen.get();
-        player.read(|session| heat(session, chosen))
+        let selected = selected.get();
+        player.read(|session| build_heat_map(session, selected))
     });
-    let known = Memo::new(move |_| both.with(|both| both.1.0.clone()));
-    let shown = Memo::new(move |_| both.with(|both| both.1.1));
-    let map = Memo::new(move |_| both.with(|both| both.0.clone()));
-    let button = move |at: usize| {
+    let available = Memo::new(move |_| model.with(|model| model.1.0.clone()));
+    let shown = Memo::new(move |_| model.with(|model| model.1.1));
+    let map = Memo::new(move |_| model.with(|model| model.0.clone()));
+    let button = move |index: usize| {
         view! {
-            <button type="button" data-load=WHATS[at].word aria-pressed=move || (shown.get() == at).to_string() on:click=move |_| chosen.set(at)>{WHATS[at].word}</button>
+            <button type="button" data-load=LOAD_METRICS[index].label aria-pressed=move || (shown.get() == index).to_string() on:click=move |_| selected.set(index)>{LOAD_METRICS[index].label}</button>
         }
     };
     view! {
-        <Show when=move || !known.with(Vec::is_empty)>
+        <Show when=move || !available.with(Vec::is_empty)>
             <div data-role="load">
                 <div class="switch quantiles" role="group" aria-label="What the map of the nodes shows">
-                    {move || known.get().into_iter().map(button).collect_view()}
+                    {move || available.get().into_iter().map(button).collect_view()}
                 </div>
                 <HeatMap player=player heat=map />
             </div>
@@ -111,23 +116,23 @@ pub fn Load(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_ui::player::fact::Span;
+    use shardlab_ui::player::fact::Duration;
 
     #[test]
-    fn what_is_marked_as_chosen_is_what_is_shown() {
-        let busy = LoadCell { messages: 3, bytes: 90, line: 2, ..LoadCell::default() };
-        let calm = LoadCell { line: 0, ..busy };
+    fn selection_falls_back_to_available_metric() {
+        let busy = LoadCell { messages: 3, bytes: 90, peak_queue_len: 2, ..LoadCell::default() };
+        let unqueued = LoadCell { peak_queue_len: 0, ..busy };
         let loads = |cell: LoadCell| {
-            [LoadFact {
+            [ClusterLoadView {
                 name: String::new(),
-                stretch: Span(1),
+                bucket_width: Duration(1),
                 nodes: vec![("n1".into(), vec![cell])],
             }]
         };
-        let queue = WHATS.len() - 1;
-        assert_eq!(shown(&loads(busy), queue), (vec![0, 1, queue], queue));
+        let queue = LOAD_METRICS.len() - 1;
+        assert_eq!(resolve_metric(&loads(busy), queue), (vec![0, 1, queue], queue));
         // An edit removed the nodes' service time, and hence their queues.
-        assert_eq!(shown(&loads(calm), queue), (vec![0, 1], 0));
-        assert_eq!(shown(&[], queue), (vec![], 0));
+        assert_eq!(resolve_metric(&loads(unqueued), queue), (vec![0, 1], 0));
+        assert_eq!(resolve_metric(&[], queue), (vec![], 0));
     }
 }

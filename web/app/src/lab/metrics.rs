@@ -3,154 +3,183 @@
 use leptos::html;
 use leptos::prelude::*;
 
-use super::luck::{Luck, TryLuck};
-use shardlab_layout::beside::{Figure, Mark, Measured, side_by_side};
-use shardlab_layout::chart::Band;
-use shardlab_layout::places::{self, PLACES};
-use shardlab_layout::point::short;
-use shardlab_layout::series::{Rise, area, steps};
-use shardlab_layout::timeline::Scale;
+use super::seed_variance::{RunSeedsButton, SeedVariance};
+use shardlab_layout::beside::{ComparedMetric, Measurement, Rank, compare_clusters};
+use shardlab_layout::chart::ExpectedBand;
+use shardlab_layout::places::{self, PLACEMENT_COMPARISON};
+use shardlab_layout::point::format_px;
+use shardlab_layout::series::{ValueScale, area_path, step_path};
+use shardlab_layout::timeline::TimeScale;
 use shardlab_layout::unit;
-use shardlab_layout::yardstick::{ANSWERS, READS, Yardstick};
+use shardlab_layout::yardstick::{ComparisonSpec, READ_COMPARISON, REQUEST_COMPARISON};
 use shardlab_ui::lab::Labs;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{MetricFact, SeriesFact, Session};
+use shardlab_ui::player::fact::{MetricView, SeriesView, Session};
 use shardlab_ui::views::chart::Tables;
-use shardlab_ui::views::sort::Sort;
+use shardlab_ui::views::sort::TableSort;
 use shardlab_ui::widgets::button::Button;
-use shardlab_ui::widgets::measure::in_sight;
+use shardlab_ui::widgets::measure::use_visibility;
 use shardlab_ui::widgets::term::Term;
 
 /// The points of a series, one at the end of each bucket.
 #[must_use]
-pub fn points(series: &SeriesFact) -> Vec<(u64, f64)> {
+pub fn points(series: &SeriesView) -> Vec<(u64, f64)> {
     series
         .values
         .iter()
         .enumerate()
-        .map(|(index, value)| (series.stretch.0 * (index as u64 + 1), *value))
+        .map(|(index, value)| (series.bucket_width.0 * (index as u64 + 1), *value))
         .collect()
 }
 
 /// Selects the metrics by which the clusters of a run are compared.
 #[must_use]
-pub fn compared_by(labs: &'static Labs, session: &Session) -> &'static Yardstick {
-    let busy = session.scenario().asked().any(|spec| spec.kind.capabilities().is_busy());
-    let mut own = labs.used_by(session).filter_map(|bench| bench.yardstick);
-    match own.find(|by| busy || by.always) {
-        Some(own) => own,
-        None if busy => &ANSWERS,
-        None if labs.used_by(session).any(|bench| bench.runs_on) => &READS,
-        None if session.scenario().stores().all(|spec| spec.kind.lab().is_surveyed) => &PLACES,
-        None => &ANSWERS,
+pub fn comparison_profile(labs: &'static Labs, session: &Session) -> &'static ComparisonSpec {
+    let busy = session
+        .scenario()
+        .active_clusters()
+        .any(|spec| spec.kind.capabilities().has_builtin_workload());
+    let mut lab_profile = labs.used_by(session).filter_map(|lab_ui| lab_ui.comparison);
+    match lab_profile.find(|profile| busy || profile.applies_without_workload) {
+        Some(lab_profile) => lab_profile,
+        None if busy => &REQUEST_COMPARISON,
+        None if labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics) => &READ_COMPARISON,
+        None if session.scenario().stores().all(|spec| spec.kind.lab().is_precomputed) => {
+            &PLACEMENT_COMPARISON
+        }
+        None => &REQUEST_COMPARISON,
     }
 }
 
 /// The ranges that expectations allow for a metric, per cluster and overall. `scale` converts
 /// metric units to axis units.
 #[must_use]
-pub fn bands(player: Player, names: &[String], word: &str, scale: f64) -> Vec<Band> {
+pub fn expectation_bands(
+    player: Player,
+    names: &[String],
+    key: &str,
+    scale: f64,
+) -> Vec<ExpectedBand> {
     player.text.track();
-    let band = |of: Option<&String>| {
-        let (low, high) = player.read(|session| session.allowed(word, of.map(String::as_str)))?;
-        Some(Band { of: of.cloned(), low: low / 1e6 * scale, high: high / 1e6 * scale })
+    let band = |cluster_name: Option<&String>| {
+        let (low, high) = player.read(|session| {
+            session.expected_duration_range(key, cluster_name.map(String::as_str))
+        })?;
+        Some(ExpectedBand {
+            series: cluster_name.cloned(),
+            low: low / 1e6 * scale,
+            high: high / 1e6 * scale,
+        })
     };
     names.iter().map(Some).chain([None]).filter_map(band).collect()
 }
 
 /// Returns the primary metrics (expected, or named by the profile) and the rest.
 #[must_use]
-pub fn figures(
-    metrics: &[MetricFact],
+pub fn compare_metrics(
+    metrics: &[MetricView],
     names: &[String],
-    by: &Yardstick,
-    wanted: &[String],
-) -> (Vec<Figure>, Vec<Figure>) {
-    let metrics = metrics.iter().filter_map(|one| {
-        let (word, shown, value, means) = (one.word, &*one.shown, one.value, one.meaning);
-        Some(Measured { word, column: column(one, names)?, shown, value, means })
+    profile: &ComparisonSpec,
+    expected: &[String],
+) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
+    let metrics = metrics.iter().filter_map(|entry| {
+        let (key, shown, value, means) =
+            (entry.keyword, &*entry.formatted, entry.value, entry.description);
+        Some(Measurement {
+            name: key,
+            column: column(entry, names)?,
+            formatted: shown,
+            value,
+            description: means,
+        })
     });
-    side_by_side(metrics, names.len(), by, wanted)
+    compare_clusters(metrics, names.len(), profile, expected)
 }
 
 /// The index in `names` of the metric's cluster.
-fn column(metric: &MetricFact, names: &[String]) -> Option<usize> {
-    names.iter().position(|name| Some(name) == metric.of.as_ref())
+fn column(metric: &MetricView, names: &[String]) -> Option<usize> {
+    names.iter().position(|name| Some(name) == metric.subject.as_ref())
 }
 
 /// A list of metrics, or a comparison table if there are several clusters.
 #[component]
-pub fn Metrics(player: Player, luck: Luck) -> impl IntoView {
+pub fn Metrics(player: Player, luck: SeedVariance) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
-    let seen = in_sight(node);
+    let visible = use_visibility(node);
     let now = Memo::new(move |_| {
-        player.track_beat(seen);
+        player.track_while_visible(visible);
         player.read(Session::metrics)
     });
-    let whole = player.final_metrics();
+    let final_metrics = player.final_metrics();
     // The lab decides whether the default is current or final values.
-    let reads =
-        player.watch_text(move |session| player.labs.used_by(session).any(|bench| bench.runs_on));
-    let by = Memo::new(move |_| {
-        player.text.track();
-        player.read(|session| compared_by(player.labs, session))
+    let defaults_to_now = player.watch_text(move |session| {
+        player.labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics)
     });
-    let chosen = RwSignal::new(None);
-    let at_now = Memo::new(move |_| chosen.get().unwrap_or(reads.get()));
+    let profile = Memo::new(move |_| {
+        player.text.track();
+        player.read(|session| comparison_profile(player.labs, session))
+    });
+    let selected = RwSignal::new(None);
+    let at_now = Memo::new(move |_| selected.get().unwrap_or(defaults_to_now.get()));
     let names = player.watch_text(|session| {
-        let names: Vec<String> = session.scenario().parties().map(String::from).collect();
+        let names: Vec<String> = session.scenario().cluster_names().map(String::from).collect();
         if names.len() > 1 { names } else { Vec::new() }
     });
-    let several = Memo::new(move |_| names.with(|names| !names.is_empty()));
-    let zeros = RwSignal::new(false);
+    let has_multiple = Memo::new(move |_| names.with(|names| !names.is_empty()));
+    let show_zeros = RwSignal::new(false);
     // Metrics that end at zero in every cluster are hidden by default.
-    let tells = move |name: &str| {
-        let is_it = |it: &MetricFact| it.name == name || it.word == name;
-        zeros.get() || whole.with(|all| all.iter().any(|it| it.value != 0 && is_it(it)))
+    let is_shown = move |name: &str| {
+        let matches_name = |it: &MetricView| it.name == name || it.keyword == name;
+        show_zeros.get()
+            || final_metrics.with(|all| all.iter().any(|it| it.value != 0 && matches_name(it)))
     };
-    let single = Memo::new(move |_| {
+    let global_metrics = Memo::new(move |_| {
         names.with(|names| {
-            let all = whole.get().into_iter();
+            let all = final_metrics.get().into_iter();
             all.filter(|metric| column(metric, names).is_none()).collect::<Vec<_>>()
         })
     });
     let grid = Memo::new(move |_| {
-        let shown = if at_now.get() { now } else { whole };
+        let shown = if at_now.get() { now } else { final_metrics };
         names.with(|names| {
-            let (mut heads, rest) = shown.with(|metrics| figures(metrics, names, by.get(), &[]));
+            let (mut primary, rest) =
+                shown.with(|metrics| compare_metrics(metrics, names, profile.get(), &[]));
             // Other seeds only provide final values.
-            if at_now.get() && luck.matters.get() {
-                heads.iter_mut().flat_map(|it| &mut it.cells).for_each(|cell| cell.mark = None);
+            if at_now.get() && luck.is_seed_dependent.get() {
+                primary.iter_mut().flat_map(|it| &mut it.cells).for_each(|cell| cell.rank = None);
             }
-            (luck.sure(heads, names), rest)
+            (luck.retain_significant(primary, names), rest)
         })
     });
-    let sort = Sort::default();
-    let places = Memo::new(move |_| {
-        let value = |column: usize, at: usize| {
-            grid.with(|(heads, _)| Some(heads.get(column)?.cells.get(at)?.value as f64))
+    let sort = TableSort::default();
+    let row_order = Memo::new(move |_| {
+        let value = |column: usize, index: usize| {
+            grid.with(|(primary, _)| Some(primary.get(column)?.cells.get(index)?.value as f64))
         };
-        sort.rows(names.with(Vec::len), &|column, at| value(column, at).unwrap_or(0.0))
+        sort.sorted_indices(names.with(Vec::len), &|column, index| {
+            value(column, index).unwrap_or(0.0)
+        })
     });
     // Without their cells, so that the sort buttons are not re-rendered during playback.
     let columns = Memo::new(move |_| {
-        let column = |figure: &Figure| Figure { cells: Vec::new(), ..figure.clone() };
-        grid.with(|(heads, _)| heads.iter().map(column).collect::<Vec<_>>())
+        let column =
+            |metric: &ComparedMetric| ComparedMetric { cells: Vec::new(), ..metric.clone() };
+        grid.with(|(primary, _)| primary.iter().map(column).collect::<Vec<_>>())
     });
-    let sampled = player.watch_text(|session| session.scenario().sampled());
+    let sampled = player.watch_text(|session| session.scenario().sampling_notice());
     view! {
         <div node_ref=node><Tables title="Figures">
-            {move || sampled.get().map(|words| view! { <p class="quiet">{words}</p> })}
-            <Show when=move || several.get()>
+            {move || sampled.get().map(|text| view! { <p class="quiet">{text}</p> })}
+            <Show when=move || has_multiple.get()>
                 <div class="button-row">
                     <Button label="Whole run" class="small" role_name="metrics-whole"
-                        pressed=Memo::new(move |_| !at_now.get()) on_press=move |()| chosen.set(Some(false)) />
+                        pressed=Memo::new(move |_| !at_now.get()) on_press=move |()| selected.set(Some(false)) />
                     <Button label="By now" class="small" role_name="metrics-now"
-                        pressed=at_now on_press=move |()| chosen.set(Some(true)) />
+                        pressed=at_now on_press=move |()| selected.set(Some(true)) />
                 </div>
-                <Show when=move || grid.with(|(heads, _)| !heads.is_empty())>
+                <Show when=move || grid.with(|(primary, _)| !primary.is_empty())>
                     <Show when=move || !at_now.get()>
-                        <TryLuck luck=luck role_name="metrics-luck" told="The best and the worst are marked where all seeds bear it out." />
+                        <RunSeedsButton luck=luck role_name="metrics-luck" told="The best and the worst are marked where all seeds bear it out." />
                     </Show>
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Clusters compared">
                         <table class="metrics ranking" data-role="metrics-ranking">
@@ -158,12 +187,12 @@ pub fn Metrics(player: Player, luck: Luck) -> impl IntoView {
                             <thead>
                                 <tr>
                                     <th scope="col">"Cluster"</th>
-                                    {move || columns.with(|columns| columns.iter().enumerate().map(|(at, figure)| head(at, figure, sort)).collect_view())}
+                                    {move || columns.with(|columns| columns.iter().enumerate().map(|(index, metric)| column_header(index, metric, sort)).collect_view())}
                                 </tr>
                             </thead>
-                            <tbody>{move || places.get().into_iter().filter_map(|at| {
-                                let name = names.with(|names| names.get(at).cloned())?;
-                                Some(grid.with(|(heads, _)| line(name, at, heads)))
+                            <tbody>{move || row_order.get().into_iter().filter_map(|index| {
+                                let name = names.with(|names| names.get(index).cloned())?;
+                                Some(grid.with(|(primary, _)| cluster_row(name, index, primary)))
                             }).collect_view()}</tbody>
                         </table>
                     </div>
@@ -176,14 +205,14 @@ pub fn Metrics(player: Player, luck: Luck) -> impl IntoView {
                                 {move || names.get().into_iter().map(|name| view! { <th scope="col">{name}</th> }).collect_view()}
                             </tr>
                         </thead>
-                        <tbody>{move || grid.get().1.into_iter().filter(|it| tells(&it.word)).map(beside).collect_view()}</tbody>
+                        <tbody>{move || grid.get().1.into_iter().filter(|it| is_shown(&it.name)).map(metric_row).collect_view()}</tbody>
                     </table>
                 </div>
             </Show>
-            <Show when=move || single.with(Vec::is_empty) && !several.get()>
+            <Show when=move || global_metrics.with(Vec::is_empty) && !has_multiple.get()>
                 <p class="quiet">"There is nothing to measure: no cluster runs."</p>
             </Show>
-            <Show when=move || !single.with(Vec::is_empty)>
+            <Show when=move || !global_metrics.with(Vec::is_empty)>
                 <table class="metrics" data-role="metrics">
                     <caption class="hidden-words">"What this run measured"</caption>
                     <thead>
@@ -192,19 +221,19 @@ pub fn Metrics(player: Player, luck: Luck) -> impl IntoView {
                     <tbody>
                         {move || {
                             let by_now = now.get();
-                            single
+                            global_metrics
                                 .get()
                                 .into_iter()
-                                .filter(|metric| tells(&metric.name))
+                                .filter(|metric| is_shown(&metric.name))
                                 .map(|metric| {
-                                    let shown = by_now.iter().find(|one| one.name == metric.name);
-                                    let shown = shown.map_or_else(|| "–".to_owned(), |one| one.shown.clone());
+                                    let shown = by_now.iter().find(|entry| entry.name == metric.name);
+                                    let shown = shown.map_or_else(|| "–".to_owned(), |entry| entry.formatted.clone());
                                     let hook = metric.name.clone();
                                     view! {
                                         <tr data-metric=hook>
-                                            <th scope="row"><Term word=term(&metric.name) means=metric.meaning /></th>
+                                            <th scope="row"><Term word=metric_label(&metric.name) means=metric.description /></th>
                                             <td>{shown}</td>
-                                            <td>{metric.shown}</td>
+                                            <td>{metric.formatted}</td>
                                         </tr>
                                     }
                                 })
@@ -214,37 +243,41 @@ pub fn Metrics(player: Player, luck: Luck) -> impl IntoView {
                 </table>
             </Show>
         </Tables></div>
-        <Button label="Show zeros" class="small" role_name="metrics-zeros" pressed=zeros on_press=move |()| zeros.update(|it| *it = !*it) />
+        <Button label="Show zeros" class="small" role_name="metrics-zeros" pressed=show_zeros on_press=move |()| show_zeros.update(|it| *it = !*it) />
     }
 }
 
 /// The standard term for a metric, followed by its keyword if that differs.
-fn term(word: &str) -> String {
-    let term = match word {
+fn metric_label(key: &str) -> String {
+    let term = match key {
         "wrong" => Some("stale reads"),
         "lost" => Some("data loss"),
-        _ => places::term(word),
+        _ => places::display_name(key),
     };
-    term.map_or_else(|| word.to_owned(), |term| format!("{term} ({word})"))
+    term.map_or_else(|| key.to_owned(), |term| format!("{term} ({key})"))
 }
 
-fn head(at: usize, figure: &Figure, sort: Sort) -> impl IntoView + use<> {
-    let name = if figure.head.is_empty() { &figure.word } else { figure.head };
-    sort.head(at, name, view! { <Term word=figure.head means=figure.means /> }.into_any())
+fn column_header(index: usize, metric: &ComparedMetric, sort: TableSort) -> impl IntoView + use<> {
+    let name = if metric.header.is_empty() { &metric.name } else { metric.header };
+    sort.header(
+        index,
+        name,
+        view! { <Term word=metric.header means=metric.description /> }.into_any(),
+    )
 }
 
-fn line(name: String, at: usize, heads: &[Figure]) -> impl IntoView + use<> {
-    let cells = heads.iter().map(|figure| {
-        let cell = figure.cells.get(at).cloned().unwrap_or_default();
+fn cluster_row(name: String, index: usize, primary: &[ComparedMetric]) -> impl IntoView + use<> {
+    let cells = primary.iter().map(|metric| {
+        let cell = metric.cells.get(index).cloned().unwrap_or_default();
         // A symbol and a label accompany the color, for accessibility.
-        let (sign, class, said) = match cell.mark {
-            Some(Mark::Best) => ("★", "best", " (best)"),
-            Some(Mark::Worst) => ("▼", "worst", " (worst)"),
+        let (sign, class, label) = match cell.rank {
+            Some(Rank::Best) => ("★", "best", " (best)"),
+            Some(Rank::Worst) => ("▼", "worst", " (worst)"),
             None => ("", "", ""),
         };
         view! {
-            <td class=class data-metric=figure.word.clone()>
-                <span class="rank" aria-hidden="true">{sign}</span>{cell.shown}<span class="hidden-words">{said}</span>
+            <td class=class data-metric=metric.name.clone()>
+                <span class="rank" aria-hidden="true">{sign}</span>{cell.formatted}<span class="hidden-words">{label}</span>
             </td>
         }
     });
@@ -252,88 +285,98 @@ fn line(name: String, at: usize, heads: &[Figure]) -> impl IntoView + use<> {
     view! { <tr data-cluster=name.clone()><th scope="row">{name.clone()}</th>{cells}</tr> }
 }
 
-fn beside(figure: Figure) -> impl IntoView {
+fn metric_row(metric: ComparedMetric) -> impl IntoView {
     view! {
-        <tr data-metric=figure.word.clone()>
-            <th scope="row"><Term word=term(&figure.word) means=figure.means /></th>
-            {figure.cells.into_iter().map(|cell| view! { <td>{cell.shown}</td> }).collect_view()}
+        <tr data-metric=metric.name.clone()>
+            <th scope="row"><Term word=metric_label(&metric.name) means=metric.description /></th>
+            {metric.cells.into_iter().map(|cell| view! { <td>{cell.formatted}</td> }).collect_view()}
         </tr>
     }
 }
 
 /// Names of the metrics that have a time series, in menu order.
 #[must_use]
-pub fn courses(labs: &'static Labs, session: &Session) -> Vec<String> {
-    let all = coursed(labs, session).into_iter();
-    all.map(|(word, of)| MetricFact::named(word, of.as_deref())).collect()
+pub fn series_names(labs: &'static Labs, session: &Session) -> Vec<String> {
+    let all = available_series(labs, session).into_iter();
+    all.map(|(key, cluster_name)| MetricView::qualified_name(key, cluster_name.as_deref()))
+        .collect()
 }
 
 /// The series that the timeline shows initially: one named by an expectation, else the first of the
 /// first cluster that an expectation names, else the first of all.
 #[must_use]
-pub fn first_course(labs: &'static Labs, session: &Session) -> String {
-    let (all, first) = (coursed(labs, session), session.first_expected());
-    let spoken = |wanted: &String| {
-        let of = |party| all.iter().find(|(word, of)| word == wanted && of.as_deref() == party);
-        of(first).or_else(|| of(None))
+pub fn default_series(labs: &'static Labs, session: &Session) -> String {
+    let (all, first) = (available_series(labs, session), session.first_expectation_subject());
+    let find_series = |expected: &String| {
+        let cluster_name = |cluster| {
+            all.iter()
+                .find(|(key, cluster_name)| key == expected && cluster_name.as_deref() == cluster)
+        };
+        cluster_name(first).or_else(|| cluster_name(None))
     };
-    let found = session.scenario().expected_numbers().iter().find_map(spoken);
+    let found = session.scenario().expected_metrics().iter().find_map(find_series);
     let found = found.or_else(|| all.iter().find(|it| it.1.as_deref() == first)).or(all.first());
-    found.map(|(word, of)| MetricFact::named(word, of.as_deref())).unwrap_or_default()
+    found
+        .map(|(key, cluster_name)| MetricView::qualified_name(key, cluster_name.as_deref()))
+        .unwrap_or_default()
 }
 
 /// Metrics that have a time series, with the cluster name if there are several clusters.
-fn coursed(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<String>)> {
+fn available_series(labs: &'static Labs, session: &Session) -> Vec<(&'static str, Option<String>)> {
     // Static analyses have no time series.
     let clusters = session.snapshot().clusters;
-    let several = clusters.len() > 1;
+    let has_multiple = clusters.len() > 1;
     let mut found: Vec<(&'static str, usize)> = Vec::new();
-    for bench in labs.views {
-        for party in (bench.parties)(session) {
-            found.extend(bench.courses.iter().map(|word| (*word, party)));
+    for lab_ui in labs.views {
+        for cluster in (lab_ui.clusters)(session) {
+            found.extend(lab_ui.time_series.iter().map(|key| (*key, cluster)));
         }
     }
     // Group by metric, then by cluster.
-    let mut words: Vec<&'static str> = Vec::new();
-    for (word, _) in &found {
-        if !words.contains(word) {
-            words.push(word);
+    let mut keys: Vec<&'static str> = Vec::new();
+    for (key, _) in &found {
+        if !keys.contains(key) {
+            keys.push(key);
         }
     }
     let mut names = Vec::new();
-    for word in words {
-        let mut of: Vec<usize> =
-            found.iter().filter(|(known, _)| *known == word).map(|(_, party)| *party).collect();
-        of.sort_unstable();
-        let name = |party: usize| clusters.get(party).filter(|_| several).map(|it| it.name.clone());
-        names.extend(of.into_iter().map(|party| (word, name(party))));
+    for key in keys {
+        let mut indices: Vec<usize> =
+            found.iter().filter(|(known, _)| *known == key).map(|(_, cluster)| *cluster).collect();
+        indices.sort_unstable();
+        let name = |cluster: usize| {
+            clusters.get(cluster).filter(|_| has_multiple).map(|it| it.name.clone())
+        };
+        names.extend(indices.into_iter().map(|cluster| (key, name(cluster))));
     }
-    names.retain(|(word, of)| session.series(&MetricFact::named(word, of.as_deref())).is_some());
+    names.retain(|(key, indices)| {
+        session.series(&MetricView::qualified_name(key, indices.as_deref())).is_some()
+    });
     names
 }
 
 /// A time series, drawn over the range that an expectation allows.
 #[component]
-pub fn Course(
-    #[prop(into)] series: Signal<SeriesFact>,
-    #[prop(into)] scale: Signal<Scale>,
+pub fn SeriesChart(
+    #[prop(into)] series: Signal<SeriesView>,
+    #[prop(into)] scale: Signal<TimeScale>,
     height: f64,
 ) -> impl IntoView {
-    let rise = Memo::new(move |_| {
+    let y_scale = Memo::new(move |_| {
         series.with(|series| {
             let band = series
                 .band
                 .iter()
                 .flat_map(|band| [band.0, band.1])
                 .filter(|edge| edge.is_finite());
-            Rise::fit(series.values.iter().copied().chain(band), height - 2.0)
+            ValueScale::fit(series.values.iter().copied().chain(band), height - 2.0)
         })
     });
     let band = move || {
         series.with(|series| series.band).map(|(low, high)| {
-            let rise = rise.get();
-            let top = if high.is_finite() { rise.y(high) } else { 0.0 };
-            (top, (rise.y(low) - top).max(2.0))
+            let y_scale = y_scale.get();
+            let top = if high.is_finite() { y_scale.y(high) } else { 0.0 };
+            (top, (y_scale.y(low) - top).max(2.0))
         })
     };
     let unit = move || series.with(|series| series.unit);
@@ -342,21 +385,21 @@ pub fn Course(
             class="course"
             role="img"
             aria-label=move || series.with(|series| format!("{} over time, in {}", series.name, series.unit))
-            width=move || short(scale.get().width)
-            height=short(height)
+            width=move || format_px(scale.get().width)
+            height=format_px(height)
         >
             {move || {
                 band()
-                    .map(|(top, tall)| {
-                        view! { <rect class="course-band" x="0" y=short(top) width="100%" height=short(tall)></rect> }
+                    .map(|(top, band_height)| {
+                        view! { <rect class="course-band" x="0" y=format_px(top) width="100%" height=format_px(band_height)></rect> }
                     })
             }}
-            <path class="course-area" d=move || series.with(|series| area(&points(series), scale.get(), rise.get()))></path>
-            <path class="course-line" d=move || series.with(|series| steps(&points(series), scale.get(), rise.get()))></path>
+            <path class="course-area" d=move || series.with(|series| area_path(&points(series), scale.get(), y_scale.get()))></path>
+            <path class="course-line" d=move || series.with(|series| step_path(&points(series), scale.get(), y_scale.get()))></path>
             <text class="course-top" x="4" y="10">{move || {
                 // An empty series has no scale to label.
                 let any = series.with(|series| !series.values.is_empty());
-                if any { unit::amount(rise.get().high, unit()) } else { String::new() }
+                if any { unit::format_value(y_scale.get().high, unit()) } else { String::new() }
             }}</text>
         </svg>
     }

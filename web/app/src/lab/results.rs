@@ -2,125 +2,131 @@
 
 use leptos::prelude::*;
 
+use super::before_after::Halves;
 use super::curves::Curves;
-use super::halves::Halves;
 use super::load::Load;
-use super::luck::{Luck, Reach, TryLuck, reaches};
-use super::metrics::{bands, compared_by, figures};
+use super::metrics::{compare_metrics, comparison_profile, expectation_bands};
+use super::seed_variance::{RunSeedsButton, SeedRange, SeedVariance, seed_ranges};
 use super::stage::Stage;
 use crate::panels::verdicts::Verdicts;
-use shardlab_layout::answer::{self, Answered};
-use shardlab_layout::beside::{Cell, Figure, Mark};
-use shardlab_layout::chart::{Band, Line, Measure, Plot};
-use shardlab_layout::places::moved;
-use shardlab_layout::point::short;
+use shardlab_layout::answer::{self, RequestStats};
+use shardlab_layout::beside::{ComparedMetric, MetricCell, Rank};
+use shardlab_layout::chart::{AxisSpec, ExpectedBand, Plot, PlotSeries};
+use shardlab_layout::places::movement_plot;
+use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
-use shardlab_layout::yardstick::Asked;
-use shardlab_ui::player::fact::{LatencyFact, MetricFact, Outcome, Session, Span, TroubleFact};
-use shardlab_ui::player::{Player, link_of};
+use shardlab_layout::yardstick::SummaryInput;
+use shardlab_ui::player::fact::{
+    Duration, FaultInterval, LatencyView, MetricView, Outcome, Session,
+};
+use shardlab_ui::player::{Player, encode_link};
 use shardlab_ui::views::chart::{Chart, Tables};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::term::Term;
-use shardlab_worker::family::Member;
+use shardlab_worker::parameter_sweep::VariantResult;
 
-const SLICE: u32 = 60_000;
+const EVENTS_PER_FRAME: u32 = 60_000;
 const QUANTILES: [&str; 3] = ["p50", "p99", "p99.9"];
 /// The latency axis is logarithmic when max/min exceeds this ratio.
-const FAR: f64 = 30.0;
+const LOG_SCALE_RATIO: f64 = 30.0;
 
 /// With more clusters, the small stage next to the summary would be illegible.
-const FEW: usize = 4;
+const MAX_THUMBNAIL_CLUSTERS: usize = 4;
 
-const FORK: &str = "fork";
+const FORK_LABEL: &str = "fork";
 
-const TIME: Measure = Measure { title: "time", unit: "us", log: false };
+const TIME_AXIS: AxisSpec = AxisSpec { title: "time", unit: "us", log: false };
 
 /// Aggregates one batch of events per frame until it catches up with the simulation.
-fn read_on(player: Player, read: RwSignal<u64>, busy: StoredValue<bool>) {
-    if read.try_get_untracked().is_none() {
+fn aggregate_incrementally(player: Player, revision: RwSignal<u64>, busy: StoredValue<bool>) {
+    if revision.try_get_untracked().is_none() {
         return;
     }
     let mut done = true;
-    player.quietly(|session| done = session.study(SLICE));
+    player.change_untracked(|session| done = session.update_time_series(EVENTS_PER_FRAME));
     busy.set_value(!done);
-    read.update(|count| *count += 1);
+    revision.update(|count| *count += 1);
     if !done {
-        request_animation_frame(move || read_on(player, read, busy));
+        request_animation_frame(move || aggregate_incrementally(player, revision, busy));
     }
 }
 
 /// Keeps the chart data up to date. The returned signal changes after each batch.
-fn reader(player: Player) -> RwSignal<u64> {
-    let read = RwSignal::new(0_u64);
+fn use_aggregation(player: Player) -> RwSignal<u64> {
+    let revision = RwSignal::new(0_u64);
     let busy = StoredValue::new(false);
     Effect::new(move || {
-        player.slow.track();
+        player.run_revision.track();
         if !busy.get_value() {
-            untrack(|| read_on(player, read, busy));
+            untrack(|| aggregate_incrementally(player, revision, busy));
         }
     });
-    read
+    revision
 }
 
-fn answers(facts: &[LatencyFact], whole: &[MetricFact]) -> Vec<Answered> {
-    let wrong = |name: &str| {
-        let of = whole.iter().find(|one| one.is("wrong", name));
+fn response_summaries(
+    latencies: &[LatencyView],
+    final_metrics: &[MetricView],
+) -> Vec<RequestStats> {
+    let stale_reads = |name: &str| {
+        let of = final_metrics.iter().find(|one| one.matches("wrong", name));
         (of.map_or(0, |one| one.value) / 1_000_000) as u64
     };
-    facts.iter().map(|fact| answered(fact, wrong(&fact.name))).collect()
+    latencies.iter().map(|stats| response_summary(stats, stale_reads(&stats.name))).collect()
 }
 
 /// Latencies, summary and name of the run that is overlaid on the charts.
-type Laid = RwSignal<Option<(Vec<LatencyFact>, String, String)>>;
+type OverlayData = RwSignal<Option<(Vec<LatencyView>, String, String)>>;
 
 /// Runs a saved branch or another seed and publishes the result in `laid`.
 #[component]
-fn Overlay(player: Player, name: String, text: String, laid: Laid) -> impl IntoView {
-    let other = player.beside(&text);
-    let read = reader(other);
+fn Overlay(player: Player, name: String, text: String, laid: OverlayData) -> impl IntoView {
+    let other = player.open_sibling(&text);
+    let revision = use_aggregation(other);
     Effect::new(move || {
-        read.track();
-        let (facts, whole) = other.read(|it| (it.latencies(), it.final_metrics()));
-        let mut said = answer::of_answers(&answers(&facts, &whole));
+        revision.track();
+        let (latencies, final_metrics) = other.read(|it| (it.latencies(), it.final_metrics()));
+        let mut summary =
+            answer::summarize_requests(&response_summaries(&latencies, &final_metrics));
         if let Some(halt) = other.halted.get() {
-            said += &format!(
+            summary += &format!(
                 " That is up to {}, where it waits before what takes long.",
-                unit::moment(halt.0)
+                unit::timestamp(halt.0)
             );
         }
-        laid.set(Some((facts, said, name.clone())));
+        laid.set(Some((latencies, summary, name.clone())));
     });
     on_cleanup(move || {
         laid.try_set(None);
     });
-    other.nudge();
+    other.request_frames();
 }
 
 /// Offers the saved branches and the next two seeds as overlays.
 #[component]
-fn Kept(player: Player, laid: Laid) -> impl IntoView {
-    let branches = player.watch_slowly(Session::branches);
+fn OverlayPicker(player: Player, laid: OverlayData) -> impl IntoView {
+    let branches = player.watch_run(Session::branches);
     let seeds = player.watch_text(|session| {
         let seeds = [1, 2].map(|more| session.scenario().seed.wrapping_add(more));
         seeds.map(|seed| (format!("seed {seed}"), session.text_with_seed(seed)))
     });
-    let chosen = RwSignal::new(None::<(String, String)>);
+    let selected = RwSignal::new(None::<(String, String)>);
     Effect::new(move || {
         // An edit invalidates a selected seed overlay.
-        let is_offered = |it: &(String, String)| it.0 == FORK || seeds.get().contains(it);
+        let is_offered = |it: &(String, String)| it.0 == FORK_LABEL || seeds.get().contains(it);
         seeds.with(|_| ());
-        if chosen.with_untracked(|it| it.as_ref().is_some_and(|it| !is_offered(it))) {
-            chosen.set(None);
+        if selected.with_untracked(|it| it.as_ref().is_some_and(|it| !is_offered(it))) {
+            selected.set(None);
         }
     });
     let button = move |(name, text): (String, String), is_fork: bool| {
         let label = format!("Lay over: {name}");
-        let own = (if is_fork { FORK.to_owned() } else { name }, text);
+        let option = (if is_fork { FORK_LABEL.to_owned() } else { name }, text);
         let pressed = {
-            let own = own.clone();
-            Memo::new(move |_| chosen.with(|it| it.as_ref() == Some(&own)))
+            let option = option.clone();
+            Memo::new(move |_| selected.with(|it| it.as_ref() == Some(&option)))
         };
-        let press = move |()| chosen.set((!pressed.get_untracked()).then(|| own.clone()));
+        let press = move |()| selected.set((!pressed.get_untracked()).then(|| option.clone()));
         let role = if is_fork { "lay-over" } else { "lay-seed" };
         view! { <Button label=label class="small" role_name=role pressed=pressed on_press=press /> }
     };
@@ -129,169 +135,200 @@ fn Kept(player: Player, laid: Laid) -> impl IntoView {
             <For each=move || branches.get().into_iter().enumerate() key=Clone::clone children=move |(_, branch)| button(branch, true) />
             <For each=move || seeds.get() key=Clone::clone children=move |seed| button(seed, false) />
         </div>
-        {move || chosen.get().map(|(name, text)| view! { <Overlay player=player name=name text=text laid=laid /> })}
+        {move || selected.get().map(|(name, text)| view! { <Overlay player=player name=name text=text laid=laid /> })}
     }
 }
 
 #[component]
-pub fn Results(player: Player, luck: Luck) -> impl IntoView {
-    let read = reader(player);
-    let laid: Laid = RwSignal::new(None);
-    let own = Memo::new(move |_| {
-        read.track();
+pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
+    let revision = use_aggregation(player);
+    let overlay: OverlayData = RwSignal::new(None);
+    let current = Memo::new(move |_| {
+        revision.track();
         player.read(Session::latencies)
     });
-    let facts = Memo::new(move |_| {
-        let mut facts = own.get();
-        laid.with(|laid| {
-            let Some((others, _, other)) = laid else { return };
-            if let [only] = &mut facts[..] {
+    let latencies = Memo::new(move |_| {
+        let mut latencies = current.get();
+        overlay.with(|overlay| {
+            let Some((others, _, other)) = overlay else { return };
+            if let [only] = &mut latencies[..] {
                 only.name = "here".to_owned();
             }
             let alone = others.len() == 1;
-            facts.extend(others.iter().map(|it| {
+            latencies.extend(others.iter().map(|it| {
                 let name = if alone { other.clone() } else { format!("{}, {other}", it.name) };
-                LatencyFact { name, ..it.clone() }
+                LatencyView { name, ..it.clone() }
             }));
         });
-        facts
+        latencies
     });
-    let shades = Memo::new(move |_| {
-        read.track();
+    let fault_intervals = Memo::new(move |_| {
+        revision.track();
         player.read(|session| {
-            let end = session.front().0;
-            let span =
-                |it: &TroubleFact| (it.from.0 as f64, it.until.map_or(end, |until| until.0) as f64);
-            session.troubles().iter().map(span).collect::<Vec<_>>()
+            let end = session.frontier_time().0;
+            let span = |it: &FaultInterval| {
+                (it.from.0 as f64, it.until.map_or(end, |until| until.0) as f64)
+            };
+            session.fault_intervals().iter().map(span).collect::<Vec<_>>()
         })
     });
-    let by = Memo::new(move |_| {
+    let profile = Memo::new(move |_| {
         player.text.track();
-        player.read(|session| compared_by(player.labs, session))
+        player.read(|session| comparison_profile(player.labs, session))
     });
     let names = player.watch_text(|session| {
-        session.scenario().parties().map(String::from).collect::<Vec<String>>()
+        session.scenario().cluster_names().map(String::from).collect::<Vec<String>>()
     });
-    let whole = player.final_metrics();
-    let wanted = player.watch_text(|session| session.scenario().expected_numbers());
-    let heads = Memo::new(move |_| {
-        let of = |metrics: &Vec<MetricFact>, names: &Vec<String>| {
-            wanted.with(|wanted| figures(metrics, names, by.get(), wanted).0)
+    let final_metrics = player.final_metrics();
+    let expected_metrics = player.watch_text(|session| session.scenario().expected_metrics());
+    let primary = Memo::new(move |_| {
+        let of = |metrics: &Vec<MetricView>, names: &Vec<String>| {
+            expected_metrics.with(|expected_metrics| {
+                compare_metrics(metrics, names, profile.get(), expected_metrics).0
+            })
         };
-        whole.with(|metrics| names.with(|names| of(metrics, names)))
+        final_metrics.with(|metrics| names.with(|names| of(metrics, names)))
     });
-    let caught = player.watch_slowly(|session| {
+    let caught = player.watch_run(|session| {
         let mut verdicts = session.verdicts().into_iter();
         let found = verdicts.find(|verdict| verdict.outcome() == Outcome::Caught)?;
         Some((found.text, found.reason))
     });
-    let held = player.watch_slowly(|session| {
+    let all_passed = player.watch_run(|session| {
         let verdicts = session.verdicts();
         !verdicts.is_empty() && verdicts.iter().all(|it| it.outcome() == Outcome::Held)
     });
-    let complete = player.watch_slowly(Session::is_complete);
+    let complete = player.watch_run(Session::is_complete);
     let answer = Memo::new(move |_| {
-        let (heads, names, wanted) = (&heads.get(), &names.get(), &wanted.get());
+        let (primary, names, expected_metrics) =
+            (&primary.get(), &names.get(), &expected_metrics.get());
         // The scenario's expectations take precedence over the default summary.
-        let expected = answer::of_expected(heads, names, wanted);
-        let (is_told, is_laid) = (!expected.is_empty(), laid.with(Option::is_some));
-        let asked =
-            Asked { heads, names, wanted, is_told, is_laid, is_caught: caught.get().is_some() };
-        if let Some(own) = (by.get().answer)(&asked) {
-            return own;
+        let expected = answer::summarize_expected(primary, names, expected_metrics);
+        let (has_expected, has_overlay) = (!expected.is_empty(), overlay.with(Option::is_some));
+        let asked = SummaryInput {
+            primary,
+            names,
+            expected: expected_metrics,
+            has_expectation_summary: has_expected,
+            has_overlay,
+            has_expected_violation: caught.get().is_some(),
+        };
+        if let Some(current) = (profile.get().summarize)(&asked) {
+            return current;
         }
-        if is_told && !is_laid {
+        if has_expected && !has_overlay {
             let claim = caught.get().map(|(claim, _)| format!("Caught: {claim}. "));
             return claim.unwrap_or_default() + &expected;
         }
         // An expected violation is the point of its scenario.
-        if let Some((claim, reason)) = caught.get().filter(|_| laid.with(Option::is_none)) {
-            return answer::of_caught(&claim, &reason);
+        if let Some((claim, reason)) = caught.get().filter(|_| overlay.with(Option::is_none)) {
+            return answer::summarize_violation(&claim, &reason);
         }
-        let heard = own.with(|own| whole.with(|whole| answers(own, whole)));
+        let responses = current.with(|current| {
+            final_metrics.with(|final_metrics| response_summaries(current, final_metrics))
+        });
         // With too few responses for latency statistics, use the last caption, provided that all
         // expectations hold.
         let told = player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
-        let few = heard.iter().map(|one| one.answered + one.failed).sum::<u64>() < answer::FEW;
-        if let Some(told) = told.filter(|_| few && held.get() && laid.with(Option::is_none)) {
+        let few = responses.iter().map(|one| one.answered + one.failed).sum::<u64>()
+            < answer::MIN_QUANTILE_SAMPLES;
+        if let Some(told) =
+            told.filter(|_| few && all_passed.get() && overlay.with(Option::is_none))
+        {
             return told;
         }
         // Clusters look alike before the first fault, so a partial comparison would mislead.
-        if !complete.get() && heard.len() > 1 {
+        if !complete.get() && responses.len() > 1 {
             return "Measuring…".to_owned();
         }
-        let said = answer::of_answers(&heard);
-        laid.with(|laid| match laid {
-            Some((_, other, name)) if !other.is_empty() => match name == FORK {
-                true => format!("{said} In the fork: {other}"),
-                false => format!("{said} With {name}: {other}"),
+        let summary = answer::summarize_requests(&responses);
+        overlay.with(|overlay| match overlay {
+            Some((_, other, name)) if !other.is_empty() => match name == FORK_LABEL {
+                true => format!("{summary} In the fork: {other}"),
+                false => format!("{summary} With {name}: {other}"),
             },
-            _ => said,
+            _ => summary,
         })
     });
     let quantile = RwSignal::new(1_usize);
-    let several = Memo::new(move |_| facts.with(Vec::len) > 1);
-    let expected =
-        move |word: &str, scale: f64| names.with(|names| bands(player, names, word, scale));
+    let has_multiple = Memo::new(move |_| latencies.with(Vec::len) > 1);
+    let expected = move |word: &str, scale: f64| {
+        names.with(|names| expectation_bands(player, names, word, scale))
+    };
     let latency = Memo::new(move |_| {
         let bands = expected(
-            &QUANTILES[if several.get() { quantile.get() } else { 1 }].replace('.', ""),
+            &QUANTILES[if has_multiple.get() { quantile.get() } else { 1 }].replace('.', ""),
             1e6,
         );
-        facts.with(|facts| latency(facts, quantile.get(), shades.get(), bands))
+        latencies
+            .with(|latencies| latency_plot(latencies, quantile.get(), fault_intervals.get(), bands))
     });
     let rate = Memo::new(move |_| {
         let bands = expected("throughput", 1.0);
-        let plot =
-            facts.with(|facts| rates(facts, shades.get(), |it| &it.answered, "Answers a second"));
+        let plot = latencies.with(|latencies| {
+            rate_plot(latencies, fault_intervals.get(), |it| &it.completed, "Answers a second")
+        });
         Plot { bands, ..plot }
     });
     let failures = Memo::new(move |_| {
-        facts.with(|facts| rates(facts, shades.get(), |it| &it.failed, "Failures a second"))
+        latencies.with(|latencies| {
+            rate_plot(latencies, fault_intervals.get(), |it| &it.failed, "Failures a second")
+        })
     });
     let failed = Memo::new(move |_| {
-        facts.with(|facts| facts.iter().any(|it| it.failed.iter().any(|count| *count > 0)))
+        latencies
+            .with(|latencies| latencies.iter().any(|it| it.failed.iter().any(|count| *count > 0)))
     });
-    let spread = Memo::new(move |_| facts.with(|facts| spread(facts)));
-    let asked = Memo::new(move |_| !facts.with(Vec::is_empty));
+    let latency_cdf = Memo::new(move |_| latencies.with(|latencies| latency_cdf(latencies)));
+    let asked = Memo::new(move |_| !latencies.with(Vec::is_empty));
     // A handful of responses is not worth charting.
     let charted = Memo::new(move |_| {
-        let count = |fact: &LatencyFact| fact.steps.last().map_or(0, |step| step.1);
-        facts.with(|facts| facts.iter().any(|fact| count(fact) >= answer::FEW))
+        let count = |stats: &LatencyView| stats.cdf.last().map_or(0, |step| step.1);
+        latencies.with(|latencies| {
+            latencies.iter().any(|stats| count(stats) >= answer::MIN_QUANTILE_SAMPLES)
+        })
     });
-    let moved = Memo::new(move |_| heads.with(|heads| names.with(|names| moved(heads, names))));
+    let moved = Memo::new(move |_| {
+        primary.with(|primary| names.with(|names| movement_plot(primary, names)))
+    });
     // Label partial results as such.
-    let so_far = player.watch_slowly(|session| {
-        let [known, end] = [session.front().0, session.end().0].map(|at| unit::time(at as f64));
+    let so_far = player.watch_run(|session| {
+        let [known, end] =
+            [session.frontier_time().0, session.end().0].map(|at| unit::time(at as f64));
         (!session.is_complete()).then(|| format!("So far, from the first {known} of {end}."))
     });
     // The last caption explains an expected violation.
-    let moral = Memo::new(move |_| {
+    let conclusion = Memo::new(move |_| {
         let last = player.lanes.with(|lanes| lanes.captions.last().map(|last| last.text.clone()));
         last.filter(|_| complete.get() && caught.with(Option::is_some) && names.with(Vec::len) == 1)
     });
-    let machines = player
+    let has_machines = player
         .watch_text(|session| session.scenario().stores().any(|spec| spec.kind.lab().has_machines));
     // Sheets do not fit next to the summary.
-    let drawn = player
-        .watch_text(move |session| player.labs.used_by(session).all(|bench| bench.sheet.is_none()));
-    let sampled = player.watch_text(|session| session.scenario().sampled());
+    let has_no_sheets = player.watch_text(move |session| {
+        player.labs.used_by(session).all(|lab_ui| lab_ui.sheet.is_none())
+    });
+    let sampled = player.watch_text(|session| session.scenario().sampling_notice());
     let varies = player.watch_text(|session| session.scenario().vary.is_some());
     let lab_indices = player.watch_text(move |session| {
-        let has_clusters = |index: &usize| !(player.labs.views[*index].parties)(session).is_empty();
+        let has_clusters =
+            |index: &usize| !(player.labs.views[*index].clusters)(session).is_empty();
         (0..player.labs.views.len()).filter(has_clusters).collect::<Vec<_>>()
     });
     let few = Memo::new(move |_| {
-        names.with(Vec::len) <= FEW && machines.get() && drawn.get() && !varies.get()
+        names.with(Vec::len) <= MAX_THUMBNAIL_CLUSTERS
+            && has_machines.get()
+            && has_no_sheets.get()
+            && !varies.get()
     });
     let compared =
-        Memo::new(move |_| names.with(|names| names.len() > 1) && !heads.with(Vec::is_empty));
+        Memo::new(move |_| names.with(|names| names.len() > 1) && !primary.with(Vec::is_empty));
     // Bars of expected metrics precede the latency charts, unless those metrics are latencies.
-    let leads = Memo::new(move |_| {
-        let first = heads.with(|heads| heads.first().map(|figure| figure.word.clone()));
+    let bars_first = Memo::new(move |_| {
+        let first = primary.with(|primary| primary.first().map(|compared| compared.name.clone()));
         compared.get()
             && first.is_some_and(|word| {
-                wanted.with(|wanted| wanted.contains(&word))
+                expected_metrics.with(|expected_metrics| expected_metrics.contains(&word))
                     && !word.contains("p50")
                     && !word.contains("p99")
             })
@@ -302,32 +339,32 @@ pub fn Results(player: Player, luck: Luck) -> impl IntoView {
                 <Show when=move || !varies.get() fallback=move || view! { <Curves player=player /> }>
                     <p class="answer" data-role="answer">
                         {move || answer.get()}
-                        {move || moral.get().map(|words| view! { <small class="quiet">{words}</small> })}
-                        {move || so_far.get().map(|words| view! { <small class="quiet">{words}</small> })}
+                        {move || conclusion.get().map(|text| view! { <small class="quiet">{text}</small> })}
+                        {move || so_far.get().map(|text| view! { <small class="quiet">{text}</small> })}
                     </p>
                 </Show>
                 <Show when=move || few.get()>
                     <div class="results-stage"><Stage player=player small=true label="The clusters, small" /></div>
                 </Show>
             </div>
-            {move || sampled.get().map(|words| view! { <p class="quiet" data-role="sampled">{words}</p> })}
-            <Show when=move || !asked.get() && machines.get() && !varies.get()>
+            {move || sampled.get().map(|text| view! { <p class="quiet" data-role="sampled">{text}</p> })}
+            <Show when=move || !asked.get() && has_machines.get() && !varies.get()>
                 <p class="quiet" data-role="results-empty">"Nobody has asked anything so far. A line such as traffic puts clients to work."</p>
             </Show>
-            <Show when=move || charted.get() || laid.with(Option::is_some)><Kept player=player laid=laid /></Show>
+            <Show when=move || charted.get() || overlay.with(Option::is_some)><OverlayPicker player=player laid=overlay /></Show>
             <Show when=move || !compared.get()><Verdicts player=player /></Show>
-            <Show when=move || charted.get() && !leads.get()><Latencies player=player latency=latency spread=spread quantile=quantile several=several /></Show>
+            <Show when=move || charted.get() && !bars_first.get()><Latencies player=player latency=latency spread=latency_cdf quantile=quantile several=has_multiple /></Show>
             <Show when=move || compared.get()>
-                <TryLuck luck=luck role_name="luck" told="The lines at the bars reach from the least to the most over all seeds, with the median between; the best is marked where they do not meet." />
+                <RunSeedsButton luck=luck role_name="luck" told="The lines at the bars reach from the least to the most over all seeds, with the median between; the best is marked where they do not meet." />
                 <Tables title="Side by side, with the mean dashed">
                     <div class="bars" data-role="bars">{move || luck.seeds.members.with(|members| {
-                        let figures = names.with(|names| luck.sure(heads.get(), names));
-                        let told = figures.iter().filter(|figure| figure.cells.iter().any(|cell| cell.value != 0));
-                        told.map(|figure| names.with(|names| bars(figure, names, members))).collect_view()
+                        let metrics = names.with(|names| luck.retain_significant(primary.get(), names));
+                        let told = metrics.iter().filter(|compared| compared.cells.iter().any(|cell| cell.value != 0));
+                        told.map(|compared| names.with(|names| bars(compared, names, members))).collect_view()
                     })}</div>
                 </Tables>
             </Show>
-            <Show when=move || charted.get() && leads.get()><Latencies player=player latency=latency spread=spread quantile=quantile several=several /></Show>
+            <Show when=move || charted.get() && bars_first.get()><Latencies player=player latency=latency spread=latency_cdf quantile=quantile several=has_multiple /></Show>
             <div class="charts">
                 <Show when=move || moved.with(Option::is_some)>
                     <Chart player=player plot=Memo::new(move |_| moved.get().unwrap_or_default()) />
@@ -335,8 +372,8 @@ pub fn Results(player: Player, luck: Luck) -> impl IntoView {
                 <For each=move || lab_indices.get() key=|index| *index children=move |index| untrack(|| (player.labs.views[index].charts)(player)) />
                 <Show when=move || charted.get()><Chart player=player plot=rate timed=true /></Show>
                 <Show when=move || failed.get()><Chart player=player plot=failures timed=true /></Show>
-                <Load player=player read=read />
-                <Show when=move || charted.get()><Halves player=player read=read /></Show>
+                <Load player=player read=revision />
+                <Show when=move || charted.get()><Halves player=player read=revision /></Show>
             </div>
         </div>
     }
@@ -354,8 +391,8 @@ fn Latencies(
     view! {
         <Show when=move || several.get()>
             <div class="switch quantiles" role="group" aria-label="Quantile of the latency">
-                {QUANTILES.iter().enumerate().map(|(at, word)| view! {
-                    <button type="button" data-quantile=*word aria-pressed=move || (quantile.get() == at).to_string() on:click=move |_| quantile.set(at)>{*word}</button>
+                {QUANTILES.iter().enumerate().map(|(index, word)| view! {
+                    <button type="button" data-quantile=*word aria-pressed=move || (quantile.get() == index).to_string() on:click=move |_| quantile.set(index)>{*word}</button>
                 }).collect_view()}
             </div>
         </Show>
@@ -367,122 +404,142 @@ fn Latencies(
 }
 
 /// The latency at a quantile, in microseconds.
-fn within(fact: &LatencyFact, per_mille: u64) -> f64 {
-    let all = fact.steps.last().map_or(0, |step| step.1);
-    let step = fact.steps.iter().find(|step| step.1 * 1_000 >= all * per_mille);
+fn latency_quantile(stats: &LatencyView, per_mille: u64) -> f64 {
+    let all = stats.cdf.last().map_or(0, |step| step.1);
+    let step = stats.cdf.iter().find(|step| step.1 * 1_000 >= all * per_mille);
     step.map_or(0.0, |step| step.0.0 as f64)
 }
 
-fn answered(fact: &LatencyFact, wrong: u64) -> Answered {
-    Answered {
-        name: fact.name.clone(),
-        answered: fact.steps.last().map_or(0, |step| step.1),
-        failed: fact.failed.iter().map(|count| u64::from(*count)).sum::<u64>() + fact.overdue,
-        wrong,
-        p50: within(fact, 500),
-        p99: within(fact, 990),
-        closed: fact.closed,
-        waited: fact.waited.map(|time| time.0 as f64),
+fn response_summary(stats: &LatencyView, stale_reads: u64) -> RequestStats {
+    RequestStats {
+        name: stats.name.clone(),
+        answered: stats.cdf.last().map_or(0, |step| step.1),
+        failed: stats.failed.iter().map(|count| u64::from(*count)).sum::<u64>() + stats.overdue,
+        stale_reads,
+        p50: latency_quantile(stats, 500),
+        p99: latency_quantile(stats, 990),
+        closed_loop: stats.closed_loop,
+        timeout: stats.client_timeout.map(|time| time.0 as f64),
     }
 }
 
-fn middle(stretch: Span, at: usize) -> f64 {
-    (at as f64 + 0.5) * stretch.0 as f64
+fn bucket_midpoint(bucket_width: Duration, index: usize) -> f64 {
+    (index as f64 + 0.5) * bucket_width.0 as f64
 }
 
 /// Latency over time: one quantile for several clusters, or all quantiles for one.
-fn latency(
-    facts: &[LatencyFact],
+fn latency_plot(
+    latencies: &[LatencyView],
     quantile: usize,
-    shades: Vec<(f64, f64)>,
-    bands: Vec<Band>,
+    fault_intervals: Vec<(f64, f64)>,
+    bands: Vec<ExpectedBand>,
 ) -> Plot {
-    let line = |name: &str, color: usize, fact: &LatencyFact, quantile: usize| {
-        let of = |(at, times): (usize, &Option<[Span; 3]>)| {
-            (middle(fact.stretch, at), times.map(|times| times[quantile].0 as f64))
+    let line = |name: &str, color: usize, stats: &LatencyView, quantile: usize| {
+        let of = |(index, times): (usize, &Option<[Duration; 3]>)| {
+            (
+                bucket_midpoint(stats.bucket_width, index),
+                times.map(|times| times[quantile].0 as f64),
+            )
         };
-        Line {
+        PlotSeries {
             name: name.to_owned(),
             color,
-            points: fact.times.iter().enumerate().map(of).collect(),
+            points: stats.percentiles.iter().enumerate().map(of).collect(),
         }
     };
-    let (title, lines): (String, Vec<Line>) = match facts {
+    let (title, lines): (String, Vec<PlotSeries>) = match latencies {
         [one] => {
             // Highest quantile first, to match the order of the lines.
             let all = QUANTILES.iter().enumerate().rev();
-            ("Latency".to_owned(), all.map(|(at, name)| line(name, at, one, at)).collect())
+            ("Latency".to_owned(), all.map(|(index, name)| line(name, index, one, index)).collect())
         }
         many => {
             let all = many.iter().enumerate();
-            let lines = all.map(|(at, fact)| line(&fact.name, at, fact, quantile)).collect();
+            let lines =
+                all.map(|(index, stats)| line(&stats.name, index, stats, quantile)).collect();
             (format!("Latency, {}", QUANTILES[quantile]), lines)
         }
     };
     let known = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
     let ends = known().fold((f64::MAX, 0.0_f64), |ends, it| (ends.0.min(it), ends.1.max(it)));
-    let up = Measure { title: "latency", unit: "us", log: ends.1 > ends.0 * FAR };
-    Plot { title, across: TIME, up, lines, shades, bands }
+    let y_axis = AxisSpec { title: "latency", unit: "us", log: ends.1 > ends.0 * LOG_SCALE_RATIO };
+    Plot { title, x_axis: TIME_AXIS, y_axis, lines, shaded_ranges: fault_intervals, bands }
 }
 
 /// Requests per second over time.
-fn rates(
-    facts: &[LatencyFact],
-    shades: Vec<(f64, f64)>,
-    of: fn(&LatencyFact) -> &Vec<u32>,
+fn rate_plot(
+    latencies: &[LatencyView],
+    fault_intervals: Vec<(f64, f64)>,
+    of: fn(&LatencyView) -> &Vec<u32>,
     title: &str,
 ) -> Plot {
-    let line = |(color, fact): (usize, &LatencyFact)| {
-        let rate = |count: &u32| Some(f64::from(*count) * 1e6 / fact.stretch.0.max(1) as f64);
-        let points = of(fact).iter().enumerate();
-        let points = points.map(|(at, count)| (middle(fact.stretch, at), rate(count))).collect();
-        Line { name: fact.name.clone(), color, points }
+    let line = |(color, stats): (usize, &LatencyView)| {
+        let rate = |count: &u32| Some(f64::from(*count) * 1e6 / stats.bucket_width.0.max(1) as f64);
+        let points = of(stats).iter().enumerate();
+        let points = points
+            .map(|(index, count)| (bucket_midpoint(stats.bucket_width, index), rate(count)))
+            .collect();
+        PlotSeries { name: stats.name.clone(), color, points }
     };
-    let lines = facts.iter().enumerate().map(line).collect();
-    let up = Measure { title: "requests", unit: "/s", log: false };
-    Plot { title: title.to_owned(), across: TIME, up, lines, shades, bands: Vec::new() }
+    let lines = latencies.iter().enumerate().map(line).collect();
+    let y_axis = AxisSpec { title: "requests", unit: "/s", log: false };
+    Plot {
+        title: title.to_owned(),
+        x_axis: TIME_AXIS,
+        y_axis,
+        lines,
+        shaded_ranges: fault_intervals,
+        bands: Vec::new(),
+    }
 }
 
-fn spread(facts: &[LatencyFact]) -> Plot {
-    let line = |(color, fact): (usize, &LatencyFact)| {
-        let all = fact.steps.last().map_or(1, |step| step.1) as f64;
-        let points = fact
-            .steps
-            .iter()
-            .map(|(time, count)| (time.0.max(1) as f64, Some(*count as f64 / all)));
-        Line { name: fact.name.clone(), color, points: points.collect() }
+fn latency_cdf(latencies: &[LatencyView]) -> Plot {
+    let line = |(color, stats): (usize, &LatencyView)| {
+        let all = stats.cdf.last().map_or(1, |step| step.1) as f64;
+        let points =
+            stats.cdf.iter().map(|(time, count)| (time.0.max(1) as f64, Some(*count as f64 / all)));
+        PlotSeries { name: stats.name.clone(), color, points: points.collect() }
     };
     Plot {
         title: "Share of requests answered within a time".to_owned(),
-        across: Measure { title: "latency", unit: "us", log: true },
-        up: Measure { title: "answered", unit: "%", log: false },
-        lines: facts.iter().enumerate().map(line).collect(),
-        shades: Vec::new(),
+        x_axis: AxisSpec { title: "latency", unit: "us", log: true },
+        y_axis: AxisSpec { title: "answered", unit: "%", log: false },
+        lines: latencies.iter().enumerate().map(line).collect(),
+        shaded_ranges: Vec::new(),
         bands: Vec::new(),
     }
 }
 
 /// A bar per cluster for one metric, with whiskers for its range across seeds.
-fn bars(figure: &Figure, names: &[String], seeds: &[Member]) -> impl IntoView + use<> {
-    let spans = reaches(figure, names, seeds);
-    let most_seen = spans.iter().flatten().map(|ends| ends[2].0).fold(0.0, f64::max);
-    let most =
-        figure.cells.iter().map(Cell::number).fold(most_seen, f64::max).max(f64::MIN_POSITIVE);
-    let mean = figure.cells.iter().map(Cell::number).sum::<f64>() / names.len().max(1) as f64;
-    let bar = |((name, cell), span): ((&String, &Cell), &Option<Reach<'_>>)| {
-        let marked = cell.mark == Some(Mark::Best);
-        let (class, sign, said) =
+fn bars(
+    compared: &ComparedMetric,
+    names: &[String],
+    seeds: &[VariantResult],
+) -> impl IntoView + use<> {
+    let ranges = seed_ranges(compared, names, seeds);
+    let max_over_seeds = ranges.iter().flatten().map(|ends| ends[2].0).fold(0.0, f64::max);
+    let max = compared
+        .cells
+        .iter()
+        .map(MetricCell::number)
+        .fold(max_over_seeds, f64::max)
+        .max(f64::MIN_POSITIVE);
+    let mean =
+        compared.cells.iter().map(MetricCell::number).sum::<f64>() / names.len().max(1) as f64;
+    let bar = |((name, cell), span): ((&String, &MetricCell), &Option<SeedRange<'_>>)| {
+        let marked = cell.rank == Some(Rank::Best);
+        let (class, sign, label) =
             if marked { ("bar best", "★", " (best)") } else { ("bar", "", "") };
-        let wide = |value: f64| format!("{}%", short(value / most * 100.0));
+        let percent = |value: f64| format!("{}%", format_px(value / max * 100.0));
         let whisker = span.as_ref().map(|[low, _, high]| {
-            let (left, room) = (wide(low.0), wide(high.0 - low.0));
-            view! { <span class="bar-span" style:left=left style:width=room></span> }
+            let (left, width) = (percent(low.0), percent(high.0 - low.0));
+            view! { <span class="bar-span" style:left=left style:width=width></span> }
         });
         let ends = span.as_ref().map(|ends| {
-            let end = |(at, (_, seed)): (usize, &(f64, &Member))| {
-                let shown = seed.metric(&figure.word, name).map(|metric| metric.formatted.clone());
-                let title = format!("The {}: open seed {}", ["least", "median", "most"][at], seed.value);
-                view! { <a href=format!("#{}", link_of(&seed.scenario)) title=title>{shown}</a>{(at < 2).then_some(" – ")} }
+            let end = |(index, (_, seed)): (usize, &(f64, &VariantResult))| {
+                let shown = seed.metric(&compared.name, name).map(|metric| metric.formatted.clone());
+                let title = format!("The {}: open seed {}", ["least", "median", "most"][index], seed.value);
+                view! { <a href=format!("#{}", encode_link(&seed.scenario)) title=title>{shown}</a>{(index < 2).then_some(" – ")} }
             };
             let ends = ends.iter().enumerate().map(end).collect_view();
             view! { <td class="bar-ends">{ends}</td> }
@@ -490,16 +547,16 @@ fn bars(figure: &Figure, names: &[String], seeds: &[Member]) -> impl IntoView + 
         view! {
             <tr class=class data-cluster=name.clone() data-value=cell.number().to_string()>
                 <th scope="row">{name.clone()}</th>
-                <td class="bar-room"><span class="bar-fill" style:width=wide(cell.number())></span><span class="bar-mean" style:left=wide(mean)></span>{whisker}</td>
-                <td><span class="rank" aria-hidden="true">{sign}</span>{cell.shown.clone()}<span class="hidden-words">{said}</span></td>
+                <td class="bar-room"><span class="bar-fill" style:width=percent(cell.number())></span><span class="bar-mean" style:left=percent(mean)></span>{whisker}</td>
+                <td><span class="rank" aria-hidden="true">{sign}</span>{cell.formatted.clone()}<span class="hidden-words">{label}</span></td>
                 {ends}
             </tr>
         }
     };
-    let rows = names.iter().zip(&figure.cells).zip(&spans).map(bar).collect_view();
+    let rows = names.iter().zip(&compared.cells).zip(&ranges).map(bar).collect_view();
     view! {
-        <table class="bar-table" data-metric=figure.word.clone()>
-            <caption><Term word=figure.title() means=figure.means /></caption>
+        <table class="bar-table" data-metric=compared.name.clone()>
+            <caption><Term word=compared.title() means=compared.description /></caption>
             <tbody>{rows}</tbody>
         </table>
     }

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{GroupFact, QueryFact, Session, TableFact};
+use shardlab_ui::player::fact::{ColumnGroupView, ColumnLayoutView, QueryCostView, Session};
 use shardlab_ui::views::chart::Tables;
 
 #[component]
@@ -13,71 +13,71 @@ pub fn Sheets(
     /// Shows only the heading and the diagram.
     small: bool,
 ) -> impl IntoView {
-    let parties = player.watch(move |session| {
+    let clusters = player.watch(move |session| {
         let sheets = player
             .labs
             .views
             .iter()
             .copied()
             .enumerate()
-            .filter(|(_, bench)| bench.sheet.is_some());
+            .filter(|(_, lab_ui)| lab_ui.sheet.is_some());
         sheets
-            .flat_map(|(at, bench)| {
-                (bench.parties)(session).into_iter().map(move |party| (at, party))
+            .flat_map(|(at, lab_ui)| {
+                (lab_ui.clusters)(session).into_iter().map(move |cluster| (at, cluster))
             })
             .collect::<Vec<_>>()
     });
     let tables = player.watch(Session::tables);
     // A sheet's controls depend on its position among the others, so its key includes them all.
-    let key = move |sheet: &(usize, usize)| (*sheet, parties.get_untracked());
-    let sheet = move |(lab, party): (usize, usize)| {
-        player.labs.views[lab].sheet.map(|sheet| untrack(|| sheet(player, party, small)))
+    let key = move |sheet: &(usize, usize)| (*sheet, clusters.get_untracked());
+    let sheet = move |(lab, cluster): (usize, usize)| {
+        player.labs.views[lab].sheet.map(|sheet| untrack(|| sheet(player, cluster, small)))
     };
     view! {
-        <Show when=move || !parties.with(Vec::is_empty) || !tables.with(Vec::is_empty)>
+        <Show when=move || !clusters.with(Vec::is_empty) || !tables.with(Vec::is_empty)>
             <div class="sheets" class:small=small tabindex=(!small).then_some("0") role="group" aria-label="Sheets">
-                <For each=move || parties.get() key=key children=sheet />
-                {move || tables.get().into_iter().map(|fact| table(fact, small)).collect_view()}
+                <For each=move || clusters.get() key=key children=sheet />
+                {move || tables.get().into_iter().map(|layout| table(layout, small)).collect_view()}
             </div>
         </Show>
     }
 }
 
 /// A table's column groups, and the bytes each query reads before and after partitioning.
-fn table(fact: TableFact, small: bool) -> impl IntoView {
-    let key = fact.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
-    let group = move |group: &GroupFact| {
+fn table(layout: ColumnLayoutView, small: bool) -> impl IntoView {
+    let key = layout.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
+    let group = move |group: &ColumnGroupView| {
         let names = [std::slice::from_ref(&key), &group.columns].concat().join(" ");
         let rows = match (group.rows_in_page, group.pages_in_row) {
             (0, pages) => format!("a row takes {pages} pages"),
             (rows, _) => format!("{rows} rows a page"),
         };
-        let pages = unit::grouped(group.pages);
+        let pages = unit::with_commas(group.pages);
         view! { <li><code>{names}</code><span>{format!("{rows}, {pages} pages")}</span></li> }
     };
-    let head = format!("{} before, {} after", bytes(fact.read.0), bytes(fact.read.1));
+    let summary = format!("{} before, {} after", bytes(layout.read.0), bytes(layout.read.1));
     view! {
         <section class="sheet" data-sheet="columns">
-            <h3>{fact.name}</h3>
-            <p class="quiet">{format!("A query reads {head}.")}</p>
-            <ul class="columns">{fact.groups.iter().skip(1).map(group).collect_view()}</ul>
+            <h3>{layout.name}</h3>
+            <p class="quiet">{format!("A query reads {summary}.")}</p>
+            <ul class="columns">{layout.groups.iter().skip(1).map(group).collect_view()}</ul>
             {(!small)
                 .then(|| view! {
                     <Tables title="Bytes read"><table class="metrics">
                         <thead><tr><th scope="col">"Query"</th><th scope="col">"Before"</th><th scope="col">"After"</th></tr></thead>
-                        <tbody>{fact.queries.iter().map(query).collect_view()}</tbody>
+                        <tbody>{layout.queries.iter().map(query).collect_view()}</tbody>
                     </table></Tables>
                 })}
         </section>
     }
 }
 
-fn query(query: &QueryFact) -> impl IntoView + use<> {
+fn query(query: &QueryCostView) -> impl IntoView + use<> {
     let all = if query.scan { " of all rows" } else { "" };
     let share = unit::percent(f64::from(query.share) / 1e6);
-    let what = format!("{share} {}{all}", query.columns.join(" "));
+    let label = format!("{share} {}{all}", query.columns.join(" "));
     view! {
-        <tr><th scope="row">{what}</th><td>{bytes(query.read.0)}</td><td>{bytes(query.read.1)}</td></tr>
+        <tr><th scope="row">{label}</th><td>{bytes(query.read.0)}</td><td>{bytes(query.read.1)}</td></tr>
     }
 }
 

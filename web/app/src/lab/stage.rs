@@ -4,11 +4,11 @@ use leptos::html;
 use leptos::prelude::*;
 
 use super::sheet::Sheets;
-use crate::panels::blank::Blank;
-use shardlab_layout::point::{short, split};
-use shardlab_ui::lab::{Bench, Ground};
+use crate::panels::empty_stage::EmptyStage;
+use shardlab_layout::point::{format_px, split_grid};
+use shardlab_ui::lab::{LabUi, StageContext};
 use shardlab_ui::player::Player;
-use shardlab_ui::widgets::measure::size_of;
+use shardlab_ui::widgets::measure::use_element_size;
 
 #[component]
 pub fn Stage(
@@ -21,41 +21,48 @@ pub fn Stage(
     label: String,
 ) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
-    let size = size_of(node);
-    let count = player.see(|scene| scene.clusters.len());
+    let size = use_element_size(node);
+    let count = player.watch_snapshot(|snapshot| snapshot.clusters.len());
     // Height reserved under the drawings for a lab's own controls.
-    let foot = Memo::new(move |_| {
+    let footer_height = Memo::new(move |_| {
         player.text.track();
         let (width, _) = size.get();
         player.read(|session| {
-            let benches = player.labs.used_by(session).filter(|_| !small);
-            benches.map(|bench| (bench.foot)(width)).fold(0.0, f64::max)
+            let lab_uis = player.labs.used_by(session).filter(|_| !small);
+            lab_uis.map(|lab_ui| (lab_ui.footer_height)(width)).fold(0.0, f64::max)
         })
     });
     let frames = Memo::new(move |_| {
-        let ((width, height), foot) = (size.get(), foot.get());
-        if width < 40.0 || height < 40.0 + foot {
+        let ((width, height), footer_height) = (size.get(), footer_height.get());
+        if width < 40.0 || height < 40.0 + footer_height {
             Vec::new()
         } else {
-            split(width, height - foot, count.get())
+            split_grid(width, height - footer_height, count.get())
         }
     });
     let shown = Memo::new(move |_| frames.with(Vec::len));
-    let ground = |bench: &'static Bench| {
-        let own = player.watch_text(bench.parties);
-        let parties = Memo::new(move |_| {
+    let stage_context = |lab_ui: &'static LabUi| {
+        let lab_clusters = player.watch_text(lab_ui.clusters);
+        let clusters = Memo::new(move |_| {
             let shown = shown.get();
-            own.with(|own| own.iter().copied().filter(|party| *party < shown).collect::<Vec<_>>())
+            lab_clusters.with(|lab_clusters| {
+                lab_clusters.iter().copied().filter(|cluster| *cluster < shown).collect::<Vec<_>>()
+            })
         });
-        Ground { player, small, parties, frames }
+        StageContext { player, small, clusters, frames }
     };
-    let layers: Vec<_> =
-        player.labs.views.iter().copied().map(|bench| (bench.stage)(ground(bench))).collect();
+    let layers: Vec<_> = player
+        .labs
+        .views
+        .iter()
+        .copied()
+        .map(|lab_ui| (lab_ui.stage)(stage_context(lab_ui)))
+        .collect();
     let (mut under, mut drawing, mut over) = (Vec::new(), Vec::new(), Vec::new());
     for layer in layers {
-        under.push(layer.under);
+        under.push(layer.background);
         drawing.push(layer.drawing);
-        over.push(layer.over);
+        over.push(layer.overlay);
     }
     view! {
         <div class="stage" class:small=small node_ref=node data-role="stage">
@@ -64,16 +71,16 @@ pub fn Stage(
                 class="stage-drawing"
                 role=if small { "img" } else { "group" }
                 aria-label=label
-                width=move || short(size.get().0)
-                height=move || short(size.get().1)
-                on:click=move |_| player.let_go()
+                width=move || format_px(size.get().0)
+                height=move || format_px(size.get().1)
+                on:click=move |_| player.clear_selection()
             >
                 <Definitions />
                 {drawing}
             </svg>
             {over}
             <Sheets player=player small=small />
-            <Show when=move || !small><Blank player=player /></Show>
+            <Show when=move || !small><EmptyStage player=player /></Show>
             <Preparing player=player />
             <Show when=move || size.get().0 == 0.0>
                 <p class="hidden-words">"The stage is being laid out."</p>
@@ -85,15 +92,17 @@ pub fn Stage(
 /// Progress of the key placement or simulation needed to reach the seek target.
 #[component]
 pub fn Preparing(player: Player) -> impl IntoView {
-    let progress = Memo::new(move |_| player.preparing.get());
-    let waits = Memo::new(move |_| progress.with(Option::is_some) && player.halted.get().is_none());
-    let hundredths =
-        move || progress.with(|progress| progress.map_or(0, |one| one.done * 100 / one.all.max(1)));
+    let progress = Memo::new(move |_| player.progress.get());
+    let is_waiting =
+        Memo::new(move |_| progress.with(Option::is_some) && player.halted.get().is_none());
+    let percent = move || {
+        progress.with(|progress| progress.map_or(0, |one| one.done * 100 / one.total.max(1)))
+    };
     view! {
-        <Show when=move || waits.get()>
+        <Show when=move || is_waiting.get()>
             <div class="preparing" role="status" data-role="preparing">
                 <p>"Working out the run …"</p>
-                <progress aria-label="Worked out" max="100" value=hundredths></progress>
+                <progress aria-label="Worked out" max="100" value=percent></progress>
                 <button type="button" class="button small" title="Cancel (Esc)" data-role="preparing-cancel" on:click=move |_| player.cancel()>"Cancel"</button>
             </div>
         </Show>
@@ -103,12 +112,14 @@ pub fn Preparing(player: Player) -> impl IntoView {
 /// The lab's explanation and controls while the run is halted.
 #[component]
 pub fn Halted(player: Player) -> impl IntoView {
-    let whose = Memo::new(move |_| {
+    let lab_index = Memo::new(move |_| {
         player.halted.get()?;
-        let is_it = |bench: &&Bench| bench.halted.is_some() && player.read(|it| bench.is_in(it));
-        player.labs.views.iter().position(is_it)
+        let handles_halt = |lab_ui: &&LabUi| {
+            lab_ui.halted_view.is_some() && player.read(|it| lab_ui.is_used_by(it))
+        };
+        player.labs.views.iter().position(handles_halt)
     });
-    move || player.labs.views[whose.get()?].halted.map(|view| untrack(|| view(player)))
+    move || player.labs.views[lab_index.get()?].halted_view.map(|view| untrack(|| view(player)))
 }
 
 /// SVG patterns that convey state without relying on color.

@@ -5,24 +5,27 @@ use leptos::html;
 use leptos::prelude::*;
 use web_sys::WheelEvent;
 
-use super::metrics::{Course, courses};
-use shardlab_layout::point::short;
-use shardlab_layout::timeline::{Crowd, Scale, crowds, fitting, ticks};
+use super::metrics::{SeriesChart, series_names};
+use shardlab_layout::point::format_px;
+use shardlab_layout::timeline::{MarkGroup, TimeScale, group_marks, labels_fit, ticks};
 use shardlab_layout::unit;
-use shardlab_ui::lab::{Labs, Lane};
-use shardlab_ui::player::fact::{Lanes, MarkFact, OperationBar, Outcome, SeriesFact, Session};
-use shardlab_ui::player::{Chosen, Player};
-use shardlab_ui::widgets::measure::size_of;
-use shardlab_ui::widgets::scrubber::{Scrub, Scrubber};
+use shardlab_ui::lab::{Labs, TimelineLane};
+use shardlab_ui::player::fact::{
+    MarkerView, OperationBar, Outcome, SeriesView, Session, TimelineLanes,
+};
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::widgets::measure::use_element_size;
+use shardlab_ui::widgets::scrubber::{ScrubAction, Scrubber};
 
-const BARS: f64 = 26.0;
-const COURSE: f64 = 40.0;
-const LINES_MAX: usize = 8;
+const BARS_HEIGHT: f64 = 26.0;
+const SERIES_HEIGHT: f64 = 40.0;
+const MAX_TOOLTIP_LINES: usize = 8;
 
 /// Lab-specific lanes, each with its cluster index.
-fn lanes_of(labs: &'static Labs, session: &Session) -> impl Iterator<Item = (usize, Lane)> {
-    let lanes = labs.views.iter().copied().filter_map(|bench| Some((bench.parties, bench.lane?)));
-    lanes.flat_map(|(parties, lane)| parties(session).into_iter().map(move |at| (at, lane)))
+fn lanes_of(labs: &'static Labs, session: &Session) -> impl Iterator<Item = (usize, TimelineLane)> {
+    let lanes =
+        labs.views.iter().copied().filter_map(|lab_ui| Some((lab_ui.clusters, lab_ui.lane?)));
+    lanes.flat_map(|(clusters, lane)| clusters(session).into_iter().map(move |at| (at, lane)))
 }
 
 #[component]
@@ -32,34 +35,34 @@ pub fn Timeline(
     picked: RwSignal<String>,
 ) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
-    let size = size_of(node);
+    let size = use_element_size(node);
     let lanes = player.lanes;
-    let end = player.watch_slowly(|session| (session.end().0, session.front().0));
+    let end = player.watch_run(|session| (session.end().0, session.frontier_time().0));
     let computed_until = Memo::new(move |_| end.get().1);
-    let names = player.watch_text(move |session| courses(player.labs, session));
+    let names = player.watch_text(move |session| series_names(player.labs, session));
     let series = Memo::new(move |_| {
-        player.slow.track();
+        player.run_revision.track();
         player.read(|session| session.series(&picked.get()).unwrap_or_default())
     });
-    let shown = RwSignal::new(None::<(u64, u64)>);
+    let zoom_range = RwSignal::new(None::<(u64, u64)>);
     let scale = Memo::new(move |_| {
-        let (start, last) = shown.get().unwrap_or((0, end.get().0));
-        Scale::new(start, last, size.get().0)
+        let (start, last) = zoom_range.get().unwrap_or((0, end.get().0));
+        TimeScale::new(start, last, size.get().0)
     });
-    let share = Memo::new(move |_| scale.get().x(player.scene_time()) / scale.get().width);
-    let said = Memo::new(move |_| unit::clock(player.scene_time()));
-    let values = Memo::new(move |_| (player.scene_time() as f64 / 1e3, end.get().0 as f64 / 1e3));
-    let scrub = move |wish: Scrub| {
+    let share = Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
+    let time_label = Memo::new(move |_| unit::clock(player.render_time()));
+    let values = Memo::new(move |_| (player.render_time() as f64 / 1e3, end.get().0 as f64 / 1e3));
+    let scrub = move |action: ScrubAction| {
         let scale = scale.get_untracked();
         let now = player.clock.get_untracked() as f64;
-        match wish {
-            Scrub::To(share) => player.seek(scale.time(share * scale.width)),
-            Scrub::By(share) => {
+        match action {
+            ScrubAction::To(share) => player.seek(scale.time(share * scale.width)),
+            ScrubAction::By(share) => {
                 player.seek((now + share * (scale.end - scale.start)).max(0.0) as u64);
             }
-            Scrub::Start => player.seek(0),
-            Scrub::End => player.seek(end.get_untracked().0),
-            Scrub::Done => {}
+            ScrubAction::Start => player.seek(0),
+            ScrubAction::End => player.seek(end.get_untracked().0),
+            ScrubAction::Release => {}
         }
     };
     let wheel = move |event: WheelEvent| {
@@ -68,13 +71,13 @@ pub fn Timeline(
         }
         event.prevent_default();
         let now = scale.get_untracked();
-        let turn = if event.delta_y() == 0.0 { event.delta_x() } else { event.delta_y() };
+        let delta = if event.delta_y() == 0.0 { event.delta_x() } else { event.delta_y() };
         let x = node.get_untracked().map_or(0.0, |element| {
             f64::from(event.client_x()) - element.get_bounding_client_rect().left()
         });
-        let whole = end.get_untracked().0;
-        let (start, last) = now.zoom(x, f64::exp(-turn / 400.0), whole);
-        shown.set(if start == 0 && last >= whole { None } else { Some((start, last)) });
+        let run_end = end.get_untracked().0;
+        let (start, last) = now.zoom(x, f64::exp(-delta / 400.0), run_end);
+        zoom_range.set(if start == 0 && last >= run_end { None } else { Some((start, last)) });
     };
     let groups = player.watch_text(move |session| {
         lanes_of(player.labs, session).map(|(at, _)| at).collect::<Vec<_>>()
@@ -84,14 +87,14 @@ pub fn Timeline(
         let clusters = &session.scenario().clusters;
         let name = |at: usize| clusters.get(at).map_or_else(String::new, |one| one.name.clone());
         let alone = lanes_of(player.labs, session).count() == 1;
-        let title = |(at, lane): (usize, Lane)| match alone {
+        let title = |(at, lane): (usize, TimelineLane)| match alone {
             true => lane.title.to_owned(),
             false => name(at),
         };
         lanes_of(player.labs, session).map(title).collect::<Vec<String>>()
     });
     let bad_count =
-        move || lanes.with(|lanes| lanes.operations.iter().map(|bar| bar.bad).sum::<u32>());
+        move || lanes.with(|lanes| lanes.operations.iter().map(|bar| bar.failed).sum::<u32>());
     view! {
         <section class="timeline" aria-label="Timeline" data-role="timeline" class:many=move || { groups.with(Vec::len) > 3 } style=("--terms", move || groups.with(Vec::len).to_string())>
             <ul class="lane-names" aria-hidden="true">
@@ -115,15 +118,15 @@ pub fn Timeline(
                             .get()
                             .into_iter()
                             .map(|name| {
-                                let chosen = name == picked.get();
-                                view! { <option value=name.clone() prop:selected=chosen>{name.clone()}</option> }
+                                let selected = name == picked.get();
+                                view! { <option value=name.clone() prop:selected=selected>{name.clone()}</option> }
                             })
                             .collect_view()
                     }}
                 </select>
             </label>
             <div class="lanes" node_ref=node on:wheel=wheel>
-                <Scrubber share=share said=said values=values on_scrub=scrub>
+                <Scrubber share=share said=time_label values=values on_scrub=scrub>
                     <Axis scale=scale />
                     <Marks player=player scale=scale class="fault" marks=Memo::new(move |_| lanes.with(|lanes| lanes.faults.clone())) />
                     <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lanes.with(notes)) />
@@ -132,46 +135,46 @@ pub fn Timeline(
                             untrack(|| (lane.view)(player, cluster, scale, computed_until))
                         })}
                     </For>
-                    <Operations scale=scale stretch=Memo::new(move |_| lanes.with(|lanes| lanes.stretch.0)) bars=Memo::new(move |_| lanes.with(|lanes| lanes.operations.clone())) />
-                    <div class="lane lane-course"><Course series=series scale=scale height=COURSE /></div>
+                    <Operations scale=scale stretch=Memo::new(move |_| lanes.with(|lanes| lanes.bucket_width.0)) bars=Memo::new(move |_| lanes.with(|lanes| lanes.operations.clone())) />
+                    <div class="lane lane-course"><SeriesChart series=series scale=scale height=SERIES_HEIGHT /></div>
                     <VerdictMarks player=player scale=scale lanes=lanes />
                     <div
                         class="unknown"
                         aria-hidden="true"
                         title="Not computed yet"
-                        style:left=move || format!("{}px", short(scale.get().x(end.get().1).clamp(0.0, scale.get().width)))
+                        style:left=move || format!("{}px", format_px(scale.get().x(end.get().1).clamp(0.0, scale.get().width)))
                         style:display=move || if end.get().1 < end.get().0 { "block" } else { "none" }
                     ></div>
                 </Scrubber>
             </div>
-            <Show when=move || shown.get().is_some()>
-                <button type="button" class="button small timeline-whole" on:click=move |_| shown.set(None)>"Show the whole run"</button>
+            <Show when=move || zoom_range.get().is_some()>
+                <button type="button" class="button small timeline-whole" on:click=move |_| zoom_range.set(None)>"Show the whole run"</button>
             </Show>
-            <p class="hidden-words">{move || { player.beat.track(); series.with(|series| tell(series, player.clock.get_untracked())) }}</p>
+            <p class="hidden-words">{move || { player.throttled_revision.track(); series.with(|series| describe_value(series, player.clock.get_untracked())) }}</p>
         </section>
     }
 }
 
 /// Merges annotations and captions into one lane, ordered by time.
-fn notes(lanes: &Lanes) -> Vec<MarkFact> {
+fn notes(lanes: &TimelineLanes) -> Vec<MarkerView> {
     let mut marks = lanes.notes.clone();
     for mark in &lanes.captions {
-        let place = marks.partition_point(|other| other.at <= mark.at);
-        marks.insert(place, MarkFact { text: format!("“{}”", mark.text), ..mark.clone() });
+        let index = marks.partition_point(|other| other.at <= mark.at);
+        marks.insert(index, MarkerView { text: format!("“{}”", mark.text), ..mark.clone() });
     }
     marks
 }
 
 /// The value of the series at `now`, for screen readers.
-fn tell(series: &SeriesFact, now: u64) -> String {
+fn describe_value(series: &SeriesView, now: u64) -> String {
     let points = super::metrics::points(series);
     shardlab_layout::series::value_at(&points, now)
-        .map(|value| format!("{}: {}", series.name, unit::amount(value, series.unit)))
+        .map(|value| format!("{}: {}", series.name, unit::format_value(value, series.unit)))
         .unwrap_or_default()
 }
 
 #[component]
-fn Axis(scale: Memo<Scale>) -> impl IntoView {
+fn Axis(scale: Memo<TimeScale>) -> impl IntoView {
     view! {
         <div class="lane lane-axis" aria-hidden="true">
             {move || {
@@ -180,7 +183,7 @@ fn Axis(scale: Memo<Scale>) -> impl IntoView {
                     .into_iter()
                     .map(|tick| {
                         let class = if tick.x > scale.width - 40.0 { "tick last" } else { "tick" };
-                        view! { <span class=class style:left=format!("{}px", short(tick.x))>{tick.label}</span> }
+                        view! { <span class=class style:left=format!("{}px", format_px(tick.x))>{tick.label}</span> }
                     })
                     .collect_view()
             }}
@@ -189,7 +192,7 @@ fn Axis(scale: Memo<Scale>) -> impl IntoView {
 }
 
 /// Minimum distance between markers in pixels; larger on narrow screens, for touch input.
-fn apart(scale: Scale) -> f64 {
+fn marker_spacing(scale: TimeScale) -> f64 {
     if scale.width < 800.0 { 24.0 } else { 7.0 }
 }
 
@@ -197,34 +200,35 @@ fn apart(scale: Scale) -> f64 {
 #[component]
 fn Marks(
     player: Player,
-    scale: Memo<Scale>,
+    scale: Memo<TimeScale>,
     class: &'static str,
-    marks: Memo<Vec<MarkFact>>,
+    marks: Memo<Vec<MarkerView>>,
 ) -> impl IntoView {
     let drawn = Memo::new(move |_| {
         let scale = scale.get();
         marks.with(|marks| {
             let times: Vec<u64> = marks.iter().map(|mark| mark.at.0).collect();
-            let crowds = crowds(&times, scale, apart(scale));
-            let words: Vec<String> = crowds.iter().map(|crowd| words(crowd, marks)).collect();
-            let xs: Vec<f64> = crowds.iter().map(|crowd| crowd.x).collect();
+            let groups = group_marks(&times, scale, marker_spacing(scale));
+            let labels: Vec<String> =
+                groups.iter().map(|group| group_label(group, marks)).collect();
+            let xs: Vec<f64> = groups.iter().map(|group| group.x).collect();
             let widths: Vec<f64> =
-                words.iter().map(|words| 16.0 + words.chars().count() as f64 * 6.4).collect();
-            let fits = fitting(&xs, &widths, scale.width);
-            crowds
+                labels.iter().map(|labels| 16.0 + labels.chars().count() as f64 * 6.4).collect();
+            let fits = labels_fit(&xs, &widths, scale.width);
+            groups
                 .iter()
                 .enumerate()
-                .map(|(index, crowd)| {
-                    let mark = &marks[crowd.first];
-                    let shown = (words[index].clone(), fits[index], mends(crowd, marks));
-                    (xs[index], shown, mark.at.0, mark.seq, all(crowd, marks))
+                .map(|(index, group)| {
+                    let mark = &marks[group.first];
+                    let shown = (labels[index].clone(), fits[index], all_recoveries(group, marks));
+                    (xs[index], shown, mark.at.0, mark.seq, group_tooltip(group, marks))
                 })
                 .collect::<Vec<_>>()
         })
     });
     // Faults and recoveries differ in shape as well as color.
-    let sign = move |mends: bool| match class {
-        "fault" if mends => "△",
+    let sign = move |is_recovery: bool| match class {
+        "fault" if is_recovery => "△",
         "fault" => "▲",
         _ => "●",
     };
@@ -234,27 +238,27 @@ fn Marks(
                 drawn
                     .get()
                     .into_iter()
-                    .map(|(x, (words, room, mends), at, seq, title)| {
-                        let go = move |_| {
+                    .map(|(x, (labels, label_fits, is_recovery), at, seq, title)| {
+                        let jump_to = move |_| {
                             player.pause();
                             player.seek(at);
                             if let Some(seq) = seq {
-                                player.chosen.set(vec![Chosen::Event(seq)]);
+                                player.selection.set(vec![SelectedItem::Event(seq)]);
                             }
                         };
                         view! {
                             <button
                                 type="button"
-                                class=if mends { "mark mends" } else { "mark" }
+                                class=if is_recovery { "mark mends" } else { "mark" }
                                 data-mark=class
                                 data-at=at
                                 tabindex="-1"
                                 title=title
-                                style:left=format!("{}px", short(x))
-                                on:click=go
+                                style:left=format!("{}px", format_px(x))
+                                on:click=jump_to
                             >
-                                <span class="mark-sign" aria-hidden="true">{sign(mends)}</span>
-                                <span class=if room { "" } else { "hidden-words" }>{words}</span>
+                                <span class="mark-sign" aria-hidden="true">{sign(is_recovery)}</span>
+                                <span class=if label_fits { "" } else { "hidden-words" }>{labels}</span>
                             </button>
                         }
                     })
@@ -265,24 +269,24 @@ fn Marks(
 }
 
 /// The first marker's text and the number of others.
-fn words(crowd: &Crowd, marks: &[MarkFact]) -> String {
-    let first = &marks[crowd.first].text;
-    match crowd.count {
+fn group_label(group: &MarkGroup, marks: &[MarkerView]) -> String {
+    let first = &marks[group.first].text;
+    match group.count {
         1 => first.clone(),
         many => format!("{first} (+{})", many - 1),
     }
 }
 
-fn mends(crowd: &Crowd, marks: &[MarkFact]) -> bool {
-    marks[crowd.first..crowd.first + crowd.count].iter().all(|mark| mark.mends)
+fn all_recoveries(group: &MarkGroup, marks: &[MarkerView]) -> bool {
+    marks[group.first..group.first + group.count].iter().all(|mark| mark.is_recovery)
 }
 
-fn all(crowd: &Crowd, marks: &[MarkFact]) -> String {
-    let of = &marks[crowd.first..crowd.first + crowd.count];
-    let line = |mark: &MarkFact| format!("{}: {}", unit::time(mark.at.0 as f64), mark.text);
-    let mut lines: Vec<String> = of.iter().take(LINES_MAX).map(line).collect();
-    if of.len() > LINES_MAX {
-        lines.push(format!("and {} more", of.len() - LINES_MAX));
+fn group_tooltip(group: &MarkGroup, marks: &[MarkerView]) -> String {
+    let members = &marks[group.first..group.first + group.count];
+    let line = |mark: &MarkerView| format!("{}: {}", unit::time(mark.at.0 as f64), mark.text);
+    let mut lines: Vec<String> = members.iter().take(MAX_TOOLTIP_LINES).map(line).collect();
+    if members.len() > MAX_TOOLTIP_LINES {
+        lines.push(format!("and {} more", members.len() - MAX_TOOLTIP_LINES));
     }
     lines.join("\n")
 }
@@ -290,46 +294,46 @@ fn all(crowd: &Crowd, marks: &[MarkFact]) -> String {
 /// Stacked bars of successful and failed operations per time bucket.
 #[component]
 fn Operations(
-    scale: Memo<Scale>,
+    scale: Memo<TimeScale>,
     stretch: Memo<u64>,
     bars: Memo<Vec<OperationBar>>,
 ) -> impl IntoView {
     let paths = Memo::new(move |_| {
         let scale = scale.get();
         bars.with(|bars| {
-            let most = bars.iter().map(|bar| bar.good + bar.bad).max().unwrap_or(0).max(1);
+            let max = bars.iter().map(|bar| bar.succeeded + bar.failed).max().unwrap_or(0).max(1);
             let stretch = stretch.get();
             let (mut good, mut bad) = (String::new(), String::new());
             for (index, bar) in bars.iter().enumerate() {
                 let left = scale.x(index as u64 * stretch);
                 let right = scale.x((index as u64 + 1) * stretch);
-                if right < 0.0 || left > scale.width || bar.good + bar.bad == 0 {
+                if right < 0.0 || left > scale.width || bar.succeeded + bar.failed == 0 {
                     continue;
                 }
-                let tall = |count: u32| {
+                let height_of = |count: u32| {
                     if count == 0 {
                         0.0
                     } else {
-                        (f64::from(count) / f64::from(most) * (BARS - 2.0)).max(1.5)
+                        (f64::from(count) / f64::from(max) * (BARS_HEIGHT - 2.0)).max(1.5)
                     }
                 };
-                let (up, down) = (tall(bar.good), tall(bar.bad));
-                let wide = (right - left - 0.4).max(0.6);
+                let (up, down) = (height_of(bar.succeeded), height_of(bar.failed));
+                let width = (right - left - 0.4).max(0.6);
                 good.push_str(&format!(
                     "M{} {}v-{}h{}v{}z",
-                    short(left),
-                    short(BARS),
-                    short(up),
-                    short(wide),
-                    short(up)
+                    format_px(left),
+                    format_px(BARS_HEIGHT),
+                    format_px(up),
+                    format_px(width),
+                    format_px(up)
                 ));
                 bad.push_str(&format!(
                     "M{} {}v-{}h{}v{}z",
-                    short(left),
-                    short(BARS - up),
-                    short(down),
-                    short(wide),
-                    short(down)
+                    format_px(left),
+                    format_px(BARS_HEIGHT - up),
+                    format_px(down),
+                    format_px(width),
+                    format_px(down)
                 ));
             }
             (good, bad)
@@ -337,7 +341,7 @@ fn Operations(
     });
     view! {
         <div class="lane lane-operations">
-            <svg width=move || short(scale.get().width) height=short(BARS) role="img" aria-label="Client operations over time: those that ended well, and those that did not">
+            <svg width=move || format_px(scale.get().width) height=format_px(BARS_HEIGHT) role="img" aria-label="Client operations over time: those that ended well, and those that did not">
                 <path class="operations-good" d=move || paths.with(|paths| paths.0.clone())></path>
                 <path class="operations-bad" d=move || paths.with(|paths| paths.1.clone())></path>
             </svg>
@@ -345,70 +349,78 @@ fn Operations(
     }
 }
 
-const SIGN: f64 = 10.0;
+const VERDICT_MARKER_WIDTH: f64 = 10.0;
 
 /// Stands for verdicts with the same outcome at about the same time.
-struct Decided {
+struct VerdictMarker {
     x: f64,
     outcome: Outcome,
     at: u64,
     seq: Option<u32>,
-    words: String,
+    label: String,
 }
 
 /// Lays out verdict markers, shifting overlapping ones to the left.
-fn decided(verdicts: &[(MarkFact, Outcome)], scale: Scale) -> Vec<Decided> {
-    let mut signs: Vec<Decided> = Vec::new();
+fn verdict_markers(verdicts: &[(MarkerView, Outcome)], scale: TimeScale) -> Vec<VerdictMarker> {
+    let mut markers: Vec<VerdictMarker> = Vec::new();
     // Verdicts arrive in source order.
-    let mut verdicts: Vec<_> = verdicts.iter().filter(|(mark, _)| scale.holds(mark.at.0)).collect();
+    let mut verdicts: Vec<_> =
+        verdicts.iter().filter(|(mark, _)| scale.contains(mark.at.0)).collect();
     verdicts.sort_by_key(|(mark, _)| mark.at);
     for (mark, outcome) in verdicts {
         let (at, outcome) = (mark.at.0, *outcome);
-        let x = scale.x(at).min(scale.width - SIGN);
-        let (.., holds) = verdicts::state(outcome);
-        let words = format!("{}: {} {holds}", unit::time(at as f64), mark.text);
-        let same = |it: &&mut Decided| it.outcome == outcome && (x - it.x).abs() < SIGN;
-        match signs.iter_mut().find(same) {
-            Some(it) => it.words += &format!("\n{words}"),
-            None => signs.push(Decided { x, outcome, at, seq: mark.seq, words }),
+        let x = scale.x(at).min(scale.width - VERDICT_MARKER_WIDTH);
+        let (.., holds) = verdicts::outcome_style(outcome);
+        let label = format!("{}: {} {holds}", unit::time(at as f64), mark.text);
+        let same = |it: &&mut VerdictMarker| {
+            it.outcome == outcome && (x - it.x).abs() < VERDICT_MARKER_WIDTH
+        };
+        match markers.iter_mut().find(same) {
+            Some(it) => it.label += &format!("\n{label}"),
+            None => markers.push(VerdictMarker { x, outcome, at, seq: mark.seq, label }),
         }
     }
     let mut next = scale.width;
-    for it in signs.iter_mut().rev() {
-        it.x = it.x.min(next - SIGN);
+    for it in markers.iter_mut().rev() {
+        it.x = it.x.min(next - VERDICT_MARKER_WIDTH);
         next = it.x;
     }
-    signs
+    markers
 }
 
 #[component]
-fn VerdictMarks(player: Player, scale: Memo<Scale>, lanes: Memo<Lanes>) -> impl IntoView {
-    let (quiet, untold) = (Memo::new(move |_| player.keeps_quiet()), player.untold());
-    let one = move |it: Decided| {
-        let (class, sign, _) = verdicts::state(it.outcome);
+fn VerdictMarks(
+    player: Player,
+    scale: Memo<TimeScale>,
+    lanes: Memo<TimelineLanes>,
+) -> impl IntoView {
+    let (quiet, hidden_from) =
+        (Memo::new(move |_| player.hides_verdicts()), player.next_hidden_verdict());
+    let marker_view = move |it: VerdictMarker| {
+        let (class, sign, _) = verdicts::outcome_style(it.outcome);
         let class = format!("mark {class}");
-        let Decided { at, seq, words, .. } = it;
-        let go = move |_| {
+        let VerdictMarker { at, seq, label, .. } = it;
+        let jump_to = move |_| {
             player.pause();
             player.seek(at);
             if let Some(seq) = seq {
-                player.chosen.set(vec![Chosen::Event(seq)]);
+                player.selection.set(vec![SelectedItem::Event(seq)]);
             }
         };
         view! {
-            <button type="button" class=class data-mark="verdict" data-at=at tabindex="-1" title=words.clone()
-                style:left=format!("{}px", short(it.x)) on:click=go>
+            <button type="button" class=class data-mark="verdict" data-at=at tabindex="-1" title=label.clone()
+                style:left=format!("{}px", format_px(it.x)) on:click=jump_to>
                 <span class="mark-sign" aria-hidden="true">{sign}</span>
-                <span class="hidden-words">{words.clone()}</span>
+                <span class="hidden-words">{label.clone()}</span>
             </button>
         }
     };
     view! {
         <div class="lane marks verdict-marks">
             {move || lanes.with(|lanes| {
-                let (quiet, untold) = (quiet.get(), untold.get());
-                let told = lanes.verdicts.iter().filter(|it| !quiet && untold.is_none_or(|from| it.0.at < from));
-                decided(&told.cloned().collect::<Vec<_>>(), scale.get()).into_iter().map(one).collect_view()
+                let (quiet, hidden_from) = (quiet.get(), hidden_from.get());
+                let revealed = lanes.verdicts.iter().filter(|it| !quiet && hidden_from.is_none_or(|from| it.0.at < from));
+                verdict_markers(&revealed.cloned().collect::<Vec<_>>(), scale.get()).into_iter().map(marker_view).collect_view()
             })}
         </div>
     }
@@ -420,12 +432,12 @@ mod tests {
     use shardlab_ui::player::fact::Time;
 
     #[test]
-    fn signs_of_verdicts_do_not_cover_each_other() {
-        let mark = |at, text: &str| MarkFact {
+    fn verdict_markers_do_not_overlap() {
+        let mark = |at, text: &str| MarkerView {
             at: Time(at),
             text: text.to_owned(),
             seq: None,
-            mends: false,
+            is_recovery: false,
         };
         let all = [
             (mark(100, "d"), Outcome::Held),
@@ -433,12 +445,12 @@ mod tests {
             (mark(90, "b"), Outcome::Held),
             (mark(98, "c"), Outcome::Failed),
         ];
-        let signs = decided(&all, Scale::new(0, 100, 300.0));
-        let seen: Vec<_> = signs.iter().map(|it| (it.x, it.outcome == Outcome::Held)).collect();
+        let markers = verdict_markers(&all, TimeScale::new(0, 100, 300.0));
+        let seen: Vec<_> = markers.iter().map(|it| (it.x, it.outcome == Outcome::Held)).collect();
         assert_eq!(seen, [(30.0, true), (270.0, true), (280.0, false), (290.0, true)]);
-        let signs = decided(&all, Scale::new(0, 100, 100.0));
-        assert_eq!(signs.len(), 3);
-        assert!(signs[1].words.ends_with("d holds") && signs[1].words.contains("b holds"));
-        assert!(signs.windows(2).all(|pair| pair[1].x - pair[0].x >= SIGN));
+        let markers = verdict_markers(&all, TimeScale::new(0, 100, 100.0));
+        assert_eq!(markers.len(), 3);
+        assert!(markers[1].label.ends_with("d holds") && markers[1].label.contains("b holds"));
+        assert!(markers.windows(2).all(|pair| pair[1].x - pair[0].x >= VERDICT_MARKER_WIDTH));
     }
 }

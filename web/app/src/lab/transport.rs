@@ -4,13 +4,13 @@ use leptos::prelude::*;
 use web_sys::SubmitEvent;
 
 use shardlab_layout::unit;
-use shardlab_ui::player::{Player, pace};
+use shardlab_ui::player::{Player, speed};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Icon;
 
 #[component]
 pub fn Transport(player: Player) -> impl IntoView {
-    let end = player.watch_slowly(|session| session.end().0);
+    let end = player.watch_run(|session| session.end().0);
     let label = Memo::new(move |_| if player.playing.get() { "Pause" } else { "Play" }.to_owned());
     let icon = Memo::new(move |_| if player.playing.get() { "pause" } else { "play" }.to_owned());
     view! {
@@ -28,72 +28,77 @@ pub fn Transport(player: Player) -> impl IntoView {
                     on_press=move |()| player.step_message() />
             </div>
             <p class="transport-clock" data-role="clock" data-at=move || player.clock.get().to_string()>
-                <span class="mono">{move || unit::clock(player.scene_time())}</span>
+                <span class="mono">{move || unit::clock(player.render_time())}</span>
                 <span class="quiet wide-only">{move || format!(" of {}", unit::time(end.get() as f64))}</span>
             </p>
-            <Speed player=player />
-            <Until player=player />
+            <SpeedSlider player=player />
+            <RunUntil player=player />
         </div>
     }
 }
 
 #[component]
-fn Speed(player: Player) -> impl IntoView {
-    let most = (pace::SPEEDS.len() - 1).to_string();
+fn SpeedSlider(player: Player) -> impl IntoView {
+    let max = (speed::SPEEDS.len() - 1).to_string();
     view! {
         <label class="speed" title="Speed ([ slower, ] faster)">
             <span class="hidden-words">"Speed"</span>
             <input
                 type="range"
                 min="0"
-                max=most
+                max=max
                 step="1"
                 data-role="speed"
-                aria-valuetext=move || pace::words(player.speed.get())
+                aria-valuetext=move || speed::label(player.speed.get())
                 prop:value=move || player.speed.get().to_string()
                 on:input=move |event| {
-                    if let Ok(place) = event_target_value(&event).parse() {
-                        player.speed.set(place);
+                    if let Ok(index) = event_target_value(&event).parse() {
+                        player.speed.set(index);
                     }
                 }
                 on:keydown=|event| event.stop_propagation()
             />
-            <output>{move || pace::words(player.speed.get())}</output>
+            <output>{move || speed::label(player.speed.get())}</output>
         </label>
     }
 }
 
 /// Run-until suggestions that apply to every lab.
-const ANYWHERE: [&str; 2] = ["crash", "lost"];
+const COMMON_SUGGESTIONS: [&str; 2] = ["crash", "lost"];
 
 /// Runs until an event whose description matches the query.
 #[component]
-pub fn Until(
+pub fn RunUntil(
     player: Player,
     /// The variant shown next to the log on narrow screens.
     #[prop(optional)]
     narrow: bool,
 ) -> impl IntoView {
-    let words = RwSignal::new(String::new());
-    let proposed = player.watch_text(move |session| {
+    let query = RwSignal::new(String::new());
+    let suggestions = player.watch_text(move |session| {
         let mut all: Vec<&'static str> = Vec::new();
-        for word in player.labs.used_by(session).flat_map(|bench| bench.until).chain(&ANYWHERE) {
+        for word in player
+            .labs
+            .used_by(session)
+            .flat_map(|lab_ui| lab_ui.run_until_suggestions)
+            .chain(&COMMON_SUGGESTIONS)
+        {
             if !all.contains(word) {
                 all.push(word);
             }
         }
         all
     });
-    let some =
-        move || proposed.with(|all| all.iter().take(3).copied().collect::<Vec<_>>().join(", "));
+    let examples =
+        move || suggestions.with(|all| all.iter().take(3).copied().collect::<Vec<_>>().join(", "));
     let (id, list) =
         if narrow { ("until-log", "until-log-words") } else { ("until", "until-words") };
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
         let roles: Vec<&str> = player.read(|session| {
-            player.labs.used_by(session).flat_map(|it| it.roles).copied().collect()
+            player.labs.used_by(session).flat_map(|it| it.event_kinds).copied().collect()
         });
-        player.run_until(&words.get_untracked(), &roles);
+        player.run_until(&query.get_untracked(), &roles);
     };
     view! {
         <form class="until" class:until-log=narrow on:submit=submit>
@@ -103,19 +108,19 @@ pub fn Until(
                 class="field"
                 type="text"
                 list=list
-                placeholder=move || format!("Run until … {}", some())
+                placeholder=move || format!("Run until … {}", examples())
                 autocomplete="off"
                 data-role=id
-                prop:value=move || words.get()
-                on:input=move |event| words.set(event_target_value(&event))
+                prop:value=move || query.get()
+                on:input=move |event| query.set(event_target_value(&event))
                 on:keydown=|event| event.stop_propagation()
             />
             <datalist id=list>
-                {move || proposed.get().into_iter().map(|word| view! { <option value=word></option> }).collect_view()}
+                {move || suggestions.get().into_iter().map(|word| view! { <option value=word></option> }).collect_view()}
             </datalist>
-            <button type="submit" class="button small" disabled=move || words.with(|words| words.trim().is_empty())>
+            <button type="submit" class="button small" disabled=move || query.with(|query| query.trim().is_empty())>
                 <Icon name="next" />
-                <span>{move || if player.until.get().is_some() && player.playing.get() { "Running" } else { "Run" }}</span>
+                <span>{move || if player.breakpoint.get().is_some() && player.playing.get() { "Running" } else { "Run" }}</span>
             </button>
         </form>
     }

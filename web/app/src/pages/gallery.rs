@@ -11,7 +11,7 @@ use web_sys::Event;
 
 use super::hero::Hero;
 use super::preview::{self, Picture, Preview, VerdictLine};
-use super::scenarios::{self, Header, Level, Path, Sought};
+use super::scenarios::{self, GalleryFilter, Header, LearningPath, Level};
 use crate::panels::history::OpenHistoryImport;
 
 #[component]
@@ -24,12 +24,12 @@ pub fn Gallery(
     // On the first visit the hero is painted before the cards are built.
     let painted = RwSignal::new(returning);
     request_animation_frame(move || set_timeout(move || _ = painted.try_set(true), Duration::ZERO));
-    let found = Memo::new(move |_| painted.get());
+    let ready = Memo::new(move |_| painted.get());
     // The skip link may be used before its target is rendered.
     let skipped = RwSignal::new(false);
     Effect::new(move || {
-        if skipped.get() && found.get() {
-            set_timeout(|| go("gallery"), Duration::ZERO);
+        if skipped.get() && ready.get() {
+            set_timeout(|| focus_section("gallery"), Duration::ZERO);
         }
     });
     view! {
@@ -41,14 +41,14 @@ pub fn Gallery(
             <header class="header wide">
                 <a class="wordmark" href="#" aria-label="Shardlab"><Wordmark /></a>
                 <div class="header-tools">
-                    <a class="button" data-role="to-choose" href=format!("#{}", url::CHOOSE)>"Choose a shard key"</a>
+                    <a class="button" data-role="to-choose" href=format!("#{}", url::CHOOSE_KEY_ROUTE)>"Choose a shard key"</a>
                     <ThemeSwitch />
                 </div>
             </header>
             <main>
                 <Hero text=scenarios::HERO />
-                <p class="quiet gallery-comes" role="status" hidden=move || found.get()>"The gallery is on its way."</p>
-                <Show when=move || found.get()><Catalog at_once=returning search=search /></Show>
+                <p class="quiet gallery-comes" role="status" hidden=move || ready.get()>"The gallery is on its way."</p>
+                <Show when=move || ready.get()><Catalog at_once=returning search=search /></Show>
             </main>
             <footer class="footer quiet">
                 <p>"Everything runs in this page. A link carries the whole text of a run; nothing is sent to a server."</p>
@@ -66,53 +66,53 @@ fn Catalog(
 ) -> impl IntoView {
     let level = RwSignal::new(None);
     let seconds = RwSignal::new(None);
-    let sought = Memo::new(move |_| Sought {
-        words: search.get(),
+    let filter = Memo::new(move |_| GalleryFilter {
+        query: search.get(),
         level: level.get(),
         seconds: seconds.get(),
     });
     let previews = LocalResource::new(preview::load);
     let themes = scenarios::themes();
-    let all = themes.iter().map(|theme| theme.1.len()).sum::<usize>();
+    let total = themes.iter().map(|theme| theme.1.len()).sum::<usize>();
     let counts = {
         let themes = themes.clone();
         Memo::new(move |_| {
             let found = |list: &Vec<&Header>| {
-                sought.with(|sought| list.iter().filter(|header| sought.fits(header)).count())
+                filter.with(|filter| list.iter().filter(|header| filter.matches(header)).count())
             };
             themes.iter().map(|theme| found(&theme.1)).collect::<Vec<usize>>()
         })
     };
-    let some = move |theme: usize| counts.with(|counts| counts[theme] > 0);
+    let has_matches = move |theme: usize| counts.with(|counts| counts[theme] > 0);
     let found = move || counts.with(|counts| counts.iter().sum::<usize>());
-    let said = move || match found() {
+    let count_label = move || match found() {
         0 => "No scenario says all of this. ".to_owned(),
-        found if found == all => format!("{all} scenarios"),
-        found => format!("{found} of {all} scenarios"),
+        found if found == total => format!("{total} scenarios"),
+        found => format!("{found} of {total} scenarios"),
     };
-    let filled = RwSignal::new(if at_once { themes.len() } else { 0 });
-    fill(filled, themes.len());
+    let rendered = RwSignal::new(if at_once { themes.len() } else { 0 });
+    render_incrementally(rendered, themes.len());
     let theme = |at: usize, title: &'static str, list: Vec<&'static Header>| {
         let card = move |&header: &&'static Header| {
             let preview = Signal::derive(move || previews.get()?.ok()?.get(header.name));
-            view! { <Card header=header sought=sought preview=preview /> }
+            view! { <Card header=header sought=filter preview=preview /> }
         };
-        let filled = Memo::new(move |_| filled.get() > at);
+        let rendered = Memo::new(move |_| rendered.get() > at);
         view! {
-            <section class="theme" hidden=move || !some(at)>
+            <section class="theme" hidden=move || !has_matches(at)>
                 <h2 id=format!("theme-{at}") tabindex="-1">{title}</h2>
-                <ul class="cards">{move || filled.get().then(|| list.iter().map(card).collect_view())}</ul>
-                {(title == scenarios::JUDGED).then(|| view! { <ImportHistoryLink /> })}
+                <ul class="cards">{move || rendered.get().then(|| list.iter().map(card).collect_view())}</ul>
+                {(title == scenarios::HISTORY_THEME).then(|| view! { <ImportHistoryLink /> })}
             </section>
         }
     };
     view! {
         <section class="gallery" id="gallery" tabindex="-1" aria-label="Gallery">
-            <ul class="paths" data-role="paths">{scenarios::PATHS.iter().map(path).collect_view()}</ul>
+            <ul class="paths" data-role="paths">{scenarios::LEARNING_PATHS.iter().map(path).collect_view()}</ul>
             <form class="seek" role="search" on:submit=move |event| {
                 event.prevent_default();
                 // Enter opens the first match.
-                let first = first_found(&sought.get_untracked());
+                let first = first_match(&filter.get_untracked());
                 if let Some(header) = first {
                     let _ = window().location().set_hash(&url::gallery(header.name));
                 }
@@ -122,8 +122,8 @@ fn Catalog(
                     bind:value=search />
                 <select class="field" aria-label="Level" data-role="gallery-level"
                     on:change=move |event: Event| {
-                        let chosen = event_target_value(&event);
-                        level.set(LEVELS.iter().find(|level| level.1 == chosen).map(|level| level.0));
+                        let selected = event_target_value(&event);
+                        level.set(LEVELS.iter().find(|level| level.1 == selected).map(|level| level.0));
                     }>
                     <option value="">"Any level"</option>
                     {LEVELS.iter().map(|(_, word)| view! { <option value=*word>{*word}</option> }).collect_view()}
@@ -131,16 +131,16 @@ fn Catalog(
                 <select class="field" aria-label="Time to read" data-role="gallery-time"
                     on:change=move |event: Event| seconds.set(event_target_value(&event).parse().ok())>
                     <option value="">"Any length"</option>
-                    {scenarios::LENGTHS.iter().map(|(seconds, words)| view! { <option value=seconds.to_string()>{*words}</option> }).collect_view()}
+                    {scenarios::DURATION_FILTERS.iter().map(|(seconds, text)| view! { <option value=seconds.to_string()>{*text}</option> }).collect_view()}
                 </select>
-                <span class="quiet" role="status" data-role="gallery-count">{said}</span>
+                <span class="quiet" role="status" data-role="gallery-count">{count_label}</span>
             </form>
             <nav class="themes" aria-label="Themes" data-role="themes">
                 {themes
                     .iter()
                     .enumerate()
                     .map(|(at, (title, _))| view! {
-                        <button type="button" class="button small" hidden=move || !some(at) on:click=move |_| go(&format!("theme-{at}"))>
+                        <button type="button" class="button small" hidden=move || !has_matches(at) on:click=move |_| focus_section(&format!("theme-{at}"))>
                             {*title}<span class="quiet">{move || counts.with(|counts| counts[at].to_string())}</span>
                         </button>
                     })
@@ -155,26 +155,29 @@ fn Catalog(
 }
 
 /// The first matching scenario, or `None` if the query is empty.
-fn first_found(sought: &Sought) -> Option<&'static Header> {
+fn first_match(filter: &GalleryFilter) -> Option<&'static Header> {
     let all = scenarios::themes().into_iter().flat_map(|theme| theme.1);
-    all.filter(|_| !sought.words.trim().is_empty()).find(|header| sought.fits(header))
+    all.filter(|_| !filter.query.trim().is_empty()).find(|header| filter.matches(header))
 }
 
 /// Renders one theme per task to keep the page responsive.
-fn fill(filled: RwSignal<usize>, all: usize) {
+fn render_incrementally(rendered: RwSignal<usize>, total: usize) {
     let next = move || {
-        if let Some(before) = filled.try_get_untracked().filter(|before| *before < all) {
-            filled.set(before + 1);
-            fill(filled, all);
+        if let Some(before) = rendered.try_get_untracked().filter(|before| *before < total) {
+            rendered.set(before + 1);
+            render_incrementally(rendered, total);
         }
     };
     set_timeout(next, Duration::ZERO);
 }
 
-const LEVELS: [(Level, &str); 3] =
-    [(Level::Basics, "Basics"), (Level::Usual, "Intermediate"), (Level::Advanced, "Advanced")];
+const LEVELS: [(Level, &str); 3] = [
+    (Level::Basics, "Basics"),
+    (Level::Intermediate, "Intermediate"),
+    (Level::Advanced, "Advanced"),
+];
 
-fn path(path: &'static Path) -> impl IntoView {
+fn path(path: &'static LearningPath) -> impl IntoView {
     let step = |name: &&'static str| {
         let title = scenarios::header(name).map_or(*name, |header| header.title);
         view! { <li><a href=url::gallery(name)>{title}</a></li> }
@@ -182,9 +185,9 @@ fn path(path: &'static Path) -> impl IntoView {
     view! {
         <li class="path">
             <h2>{path.title}</h2>
-            <p class="quiet">{format!("At the end you know {}.", path.end)}</p>
+            <p class="quiet">{format!("At the end you know {}.", path.outcome)}</p>
             <ol>{path.steps.iter().map(step).collect_view()}</ol>
-            {path.own.map(|(words, to)| view! { <p><a class="button small" data-role="path-own" href=format!("#{to}")>{words}</a></p> })}
+            {path.own_data_link.map(|(text, to)| view! { <p><a class="button small" data-role="path-own" href=format!("#{to}")>{text}</a></p> })}
         </li>
     }
 }
@@ -201,11 +204,11 @@ fn ImportHistoryLink() -> impl IntoView {
 
 /// Scrolls to an element and focuses it. Anchors cannot be used because the URL fragment holds the
 /// route.
-fn go(place: &str) {
-    let place = document().get_element_by_id(place);
-    if let Some(place) = place.and_then(|place| place.dyn_into::<web_sys::HtmlElement>().ok()) {
-        place.scroll_into_view();
-        let _ = place.focus();
+fn focus_section(target: &str) {
+    let target = document().get_element_by_id(target);
+    if let Some(target) = target.and_then(|target| target.dyn_into::<web_sys::HtmlElement>().ok()) {
+        target.scroll_into_view();
+        let _ = target.focus();
     }
 }
 
@@ -213,14 +216,14 @@ fn go(place: &str) {
 #[component]
 fn Card(
     header: &'static Header,
-    sought: Memo<Sought>,
+    sought: Memo<GalleryFilter>,
     preview: Signal<Option<&'static Preview>>,
 ) -> impl IntoView {
     let verdict = move || preview.get()?.verdict.as_ref();
     let (question, answer) =
         header.summary.split_at(header.summary.find("? ").map_or(0, |at| at + 1));
     view! {
-        <li class="card" data-scenario=header.name hidden=move || !sought.with(|sought| sought.fits(header))>
+        <li class="card" data-scenario=header.name hidden=move || !sought.with(|sought| sought.matches(header))>
             <a class="card-link" href=url::gallery(header.name)>
                 <Picture preview=preview />
                 <div class="card-words">

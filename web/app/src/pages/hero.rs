@@ -10,13 +10,13 @@ use crate::lab::stage::Stage;
 use crate::panels::caption::Caption;
 use shardlab_layout::unit;
 use shardlab_ui::lab::use_labs;
-use shardlab_ui::player::fact::{Power, Role, Standing};
-use shardlab_ui::player::{Player, pace};
+use shardlab_ui::player::fact::{MemberStatus, PowerState, Role};
+use shardlab_ui::player::{Player, speed};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Icon;
 
 /// Selects a tenth of real time, which is slow enough to follow a message.
-const SPEED: usize = 6;
+const SPEED_INDEX: usize = 6;
 
 /// Common questions, each with a link to the page that answers it.
 const QUESTIONS: [(&str, &str); 4] = [
@@ -32,34 +32,39 @@ pub fn Hero(
     text: &'static str,
 ) -> impl IntoView {
     let player = Player::open(use_labs(), text);
-    player.speed.set(SPEED);
+    player.speed.set(SPEED_INDEX);
     player.playing.set(true);
     // Start the simulation after the first paint.
-    request_animation_frame(move || set_timeout(move || player.nudge(), Duration::ZERO));
-    let facts = player.see(|scene| {
-        let sum = |of: fn(&shardlab_ui::player::fact::ClusterFact) -> u64| {
-            scene.clusters.iter().map(of).sum::<u64>()
+    request_animation_frame(move || set_timeout(move || player.request_frames(), Duration::ZERO));
+    let totals = player.watch_snapshot(|snapshot| {
+        let sum = |field: fn(&shardlab_ui::player::fact::ClusterSnapshot) -> u64| {
+            snapshot.clusters.iter().map(field).sum::<u64>()
         };
-        (sum(|one| one.keys), sum(|one| one.moved), sum(|one| one.unavailable), sum(|one| one.lost))
+        (
+            sum(|cluster| cluster.keys),
+            sum(|cluster| cluster.moved),
+            sum(|cluster| cluster.unavailable),
+            sum(|cluster| cluster.lost),
+        )
     });
-    let up = player.see(|scene| {
+    let up = player.watch_snapshot(|snapshot| {
         let storage: Vec<_> =
-            scene.nodes.iter().filter(|node| node.role == Role::Storage).collect();
-        let running = storage.iter().filter(|node| node.power == Power::Up).count();
+            snapshot.nodes.iter().filter(|node| node.role == Role::Storage).collect();
+        let running = storage.iter().filter(|node| node.power == PowerState::Up).count();
         (running, storage.len())
     });
     // Baseline for showing only the keys that the latest join moved.
     let moved_before = RwSignal::new(0);
     let add = move |()| {
-        moved_before.set(facts.get_untracked().1);
-        player.act(&format!("join {}", player.read(|session| session.next_name(None))));
+        moved_before.set(totals.get_untracked().1);
+        player.inject(&format!("join {}", player.read(|session| session.next_node_name(None))));
         player.play();
     };
-    let down = player.see(|scene| {
-        scene
+    let down = player.watch_snapshot(|snapshot| {
+        snapshot
             .nodes
             .iter()
-            .find(|node| node.role == Role::Storage && node.power == Power::Down)
+            .find(|node| node.role == Role::Storage && node.power == PowerState::Down)
             .map(|node| node.name.clone())
     });
     let crash_label = Memo::new(move |_| {
@@ -69,24 +74,24 @@ pub fn Hero(
         Memo::new(move |_| if down.get().is_some() { "restart" } else { "crash" }.to_owned());
     let crash = move |()| {
         if let Some(name) = down.get_untracked() {
-            player.act(&format!("restart {name}"));
+            player.inject(&format!("restart {name}"));
             player.play();
             return;
         }
-        let victim = player.scene.with_untracked(|scene| {
-            scene
+        let victim = player.snapshot.with_untracked(|snapshot| {
+            snapshot
                 .nodes
                 .iter()
                 .filter(|node| {
                     node.role == Role::Storage
-                        && node.power == Power::Up
-                        && node.standing == Standing::Serving
+                        && node.power == PowerState::Up
+                        && node.member_status == MemberStatus::Serving
                 })
                 .max_by_key(|node| node.keys)
                 .map(|node| node.name.clone())
         });
         if let Some(name) = victim {
-            player.act(&format!("crash {name}"));
+            player.inject(&format!("crash {name}"));
             player.play();
         }
     };
@@ -95,7 +100,7 @@ pub fn Hero(
         player.read(|session| format!("#{}", session.link()))
     };
     let share_moved = move || {
-        let (keys, moved, ..) = facts.get();
+        let (keys, moved, ..) = totals.get();
         if keys == 0 { 0.0 } else { moved.saturating_sub(moved_before.get()) as f64 / keys as f64 }
     };
     let counted = |keys: u64| (unit::count(keys as f64), keys == 0);
@@ -104,7 +109,7 @@ pub fn Hero(
             <div class="hero-words">
                 <h1>"Build a distributed database, break it, and measure what happens."</h1>
                 <p class="hero-claim">
-                    "Storage nodes share "{move || unit::count(facts.get().0 as f64)}
+                    "Storage nodes share "{move || unit::count(totals.get().0 as f64)}
                     " keys on a ring, here in this page. Every number is measured in this very run."
                 </p>
                 <div class="button-row hero-buttons">
@@ -116,10 +121,10 @@ pub fn Hero(
                     </a>
                 </div>
                 <dl class="figures">
-                    <Figure name="Nodes running" value=Memo::new(move |_| { let (up, all) = up.get(); (if up == all { up.to_string() } else { format!("{up} of {all}") }, all == 0) }) meaning="rest" />
-                    <Figure name="Last join moved" value=Memo::new(move |_| (unit::percent(share_moved()), share_moved() == 0.0)) meaning="moved" />
-                    <Figure name="Unavailable" value=Memo::new(move |_| counted(facts.get().2)) meaning="waiting" />
-                    <Figure name="Data loss" value=Memo::new(move |_| counted(facts.get().3)) meaning="fault" />
+                    <HeroMetric name="Nodes running" value=Memo::new(move |_| { let (up, all) = up.get(); (if up == all { up.to_string() } else { format!("{up} of {all}") }, all == 0) }) meaning="rest" />
+                    <HeroMetric name="Last join moved" value=Memo::new(move |_| (unit::percent(share_moved()), share_moved() == 0.0)) meaning="moved" />
+                    <HeroMetric name="Unavailable" value=Memo::new(move |_| counted(totals.get().2)) meaning="waiting" />
+                    <HeroMetric name="Data loss" value=Memo::new(move |_| counted(totals.get().3)) meaning="fault" />
                 </dl>
                 <p class="hero-clock quiet">
                     <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle()>
@@ -127,7 +132,7 @@ pub fn Hero(
                     </button>
                     " at "
                     <span class="mono">{move || unit::clock(player.clock.get() / 1000 * 1000)}</span>
-                    {move || format!(", {} of real time", pace::words(player.speed.get()))}
+                    {move || format!(", {} of real time", speed::label(player.speed.get()))}
                 </p>
                 <nav class="hero-asked" aria-label="Questions, each with a run that answers it">
                     <h2>"What people ask"</h2>
@@ -144,10 +149,14 @@ pub fn Hero(
 
 /// `value` holds the formatted number and whether it is zero.
 #[component]
-fn Figure(name: &'static str, value: Memo<(String, bool)>, meaning: &'static str) -> impl IntoView {
-    let idle = move || value.with(|value| value.1);
+fn HeroMetric(
+    name: &'static str,
+    value: Memo<(String, bool)>,
+    meaning: &'static str,
+) -> impl IntoView {
+    let is_zero = move || value.with(|value| value.1);
     view! {
-        <div class=format!("figure {meaning}") class:idle=idle data-figure=name>
+        <div class=format!("figure {meaning}") class:idle=is_zero data-figure=name>
             <dt>{name}</dt>
             <dd>{move || value.get().0}</dd>
         </div>

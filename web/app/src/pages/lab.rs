@@ -5,45 +5,45 @@ use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
 use wasm_bindgen::JsCast;
 
-use super::key::{self, Wish};
 use super::scenarios;
-use crate::lab::branches::{Beside, BesideStage, Branches};
+use super::shortcuts::{self, PageCommand};
+use crate::lab::branches::{BesideStage, Branches, ComparedBranch};
 use crate::lab::inspector::Inspector;
 use crate::lab::legend::Legend;
-use crate::lab::luck::Luck;
-use crate::lab::metrics::{Metrics, first_course};
+use crate::lab::metrics::{Metrics, default_series};
 use crate::lab::results::Results;
+use crate::lab::seed_variance::SeedVariance;
 use crate::lab::stage::{Halted, Preparing, Stage};
 use crate::lab::timeline::Timeline;
-use crate::lab::transport::{Transport, Until};
-use crate::panels::book::Book;
+use crate::lab::transport::{RunUntil, Transport};
 use crate::panels::caption::{Caption, Steps};
-use crate::panels::files::{Keys, Missing};
+use crate::panels::files::{KeyImportPanel, MissingFilePrompt};
 use crate::panels::history::HistoryView;
+use crate::panels::key_lookup::KeyLookup;
+use crate::panels::reference::LanguageReference;
 use crate::panels::script::Script;
 use crate::panels::spacetime::SpaceTime;
 use crate::panels::sweep::SweepPanel;
 use crate::panels::trace::Trace;
-use crate::panels::verdicts::{Verdicts, as_told, summary};
-use crate::panels::whereis::WhereIs;
+use crate::panels::verdicts::{Verdicts, mask_unrevealed, summary};
 use shardlab_layout::unit;
 use shardlab_ui::export;
-use shardlab_ui::lab::{Bench, Labs, Panel};
-use shardlab_ui::player::fact::{MarkFact, Outcome, Session};
-use shardlab_ui::player::{Player, StageMode, pace};
-use shardlab_ui::url::{self, Address};
+use shardlab_ui::lab::{LabUi, Labs, Panel};
+use shardlab_ui::player::fact::{MarkerView, Outcome, Session};
+use shardlab_ui::player::{Player, StageMode, speed};
+use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
 use shardlab_ui::widgets::fold::Fold;
 use shardlab_ui::widgets::icon::{Icon, Wordmark};
 use shardlab_ui::widgets::keys::KeyHelp;
 use shardlab_ui::widgets::later::Later;
-use shardlab_ui::widgets::live::LiveRegion;
+use shardlab_ui::widgets::live_region::LiveRegion;
 use shardlab_ui::widgets::media::use_media_query;
 use shardlab_ui::widgets::menu::Menu;
-use shardlab_ui::widgets::notice::{Notice, NoticeBar, Tone};
+use shardlab_ui::widgets::notice::{Notice, NoticeBar, NoticeLevel};
 use shardlab_ui::widgets::seed::NewSeed;
-use shardlab_ui::widgets::split::{Border, PanelWidth};
+use shardlab_ui::widgets::split::{PanelWidth, Splitter};
 use shardlab_ui::widgets::store::use_stored;
 use shardlab_ui::widgets::tabs::Tabs;
 use shardlab_ui::widgets::theme::ThemeSwitch;
@@ -67,7 +67,7 @@ pub fn Lab(
     // stored.
     let width = window().inner_width().ok().and_then(|it| it.as_f64()).unwrap_or_default();
     let is_tight =
-        player.sight.get_untracked() == StageMode::Results && (801.0..1200.0).contains(&width);
+        player.stage_mode.get_untracked() == StageMode::Results && (801.0..1200.0).contains(&width);
     let (script_open, toggle_script) = use_side_panel("open.script", !is_tight);
     let (inspector_open, toggle_inspector) = use_side_panel("open.inspector", !is_tight);
     // A phone's header has no room for the seed button, which moves under the script.
@@ -76,29 +76,30 @@ pub fn Lab(
     let tab = RwSignal::new("script");
     // On a phone, selecting the log tab also expands the log.
     let is_log_tab = Memo::new(move |_| tab.get() == "log");
-    let sight = player.sight;
-    let turn = move |to: StageMode| sight.set(to.or_back(sight.get_untracked()));
-    let beside = RwSignal::new(None::<Beside>);
-    let luck = Luck::new(player);
-    let picked = RwSignal::new(player.read(|session| first_course(player.labs, session)));
+    let mode = player.stage_mode;
+    let toggle_mode = move |to: StageMode| mode.set(to.toggled(mode.get_untracked()));
+    let compared_branch = RwSignal::new(None::<ComparedBranch>);
+    let variance = SeedVariance::new(player);
+    let selected_series =
+        RwSignal::new(player.read(|session| default_series(player.labs, session)));
     let header = player.watch_text(|session| (session.title(), session.summary()));
     let share = move || {
         let address = address_of(player, false);
-        let words = url::whole(&address);
+        let text = url::absolute(&address);
         url::replace(&address);
-        if export::copy(&words) {
+        if export::copy_to_clipboard(&text) {
             notice.set(Some(Notice::new(
-                Tone::Good,
+                NoticeLevel::Success,
                 format!(
                     "The link to this moment is on your clipboard, {} characters.",
-                    unit::grouped(words.len() as u64)
+                    unit::with_commas(text.len() as u64)
                 ),
             )));
         } else {
-            notice.set(Some(Notice::new(Tone::Plain, "The address bar holds the link to this moment; this browser does not let a page copy it.")));
+            notice.set(Some(Notice::new(NoticeLevel::Info, "The address bar holds the link to this moment; this browser does not let a page copy it.")));
         }
     };
-    let write = move || {
+    let focus_editor = move || {
         script_open.set(true);
         tab.set("script");
         request_animation_frame(|| {
@@ -107,107 +108,112 @@ pub fn Lab(
             }
         });
     };
-    let _ =
-        use_event_listener(window(), ev::keydown, move |event| match key::press(player, &event) {
-            Some(Wish::Messages) => turn(StageMode::Messages),
-            Some(Wish::History) => turn(StageMode::History),
-            Some(Wish::Results) => turn(StageMode::Results),
-            Some(Wish::Keys) => keys_open.update(|open| *open = !*open),
-            Some(Wish::Share) => share(),
-            Some(Wish::Close) => {
+    let _ = use_event_listener(window(), ev::keydown, move |event| {
+        match shortcuts::handle_key(player, &event) {
+            Some(PageCommand::ToggleMessages) => toggle_mode(StageMode::Messages),
+            Some(PageCommand::ToggleHistory) => toggle_mode(StageMode::History),
+            Some(PageCommand::ToggleResults) => toggle_mode(StageMode::Results),
+            Some(PageCommand::ToggleHelp) => keys_open.update(|open| *open = !*open),
+            Some(PageCommand::Share) => share(),
+            Some(PageCommand::Close) => {
                 keys_open.set(false);
                 notice.set(None);
             }
-            Some(Wish::Write) => {
+            Some(PageCommand::FocusEditor) => {
                 event.prevent_default();
-                write();
+                focus_editor();
             }
             None => {}
-        });
+        }
+    });
     Effect::new(move || {
         // On a phone, a selection switches to the inspector tab.
-        if !player.chosen.with(Vec::is_empty) {
+        if !player.selection.with(Vec::is_empty) {
             tab.set("inspect");
         }
     });
     Effect::new(move || {
-        if let Some(words) = player.missed.get() {
-            let words = format!("No later event says “{words}”; it has gone to its end.");
-            notice.set(Some(Notice::new(Tone::Plain, words)));
+        if let Some(text) = player.missed_breakpoint.get() {
+            let text = format!("No later event says “{text}”; it has gone to its end.");
+            notice.set(Some(Notice::new(NoticeLevel::Info, text)));
         }
     });
     let truncated =
-        player.watch_slowly(|session| session.truncated().map(|truncation| truncation.words()));
+        player.watch_run(|session| session.truncated().map(|truncation| truncation.message()));
     Effect::new(move || {
         if let Some(truncated) = truncated.get() {
-            let words = format!("{truncated} What was not decided by then is open.");
-            notice.set(Some(Notice::new(Tone::Plain, words)));
+            let text = format!("{truncated} What was not decided by then is open.");
+            notice.set(Some(Notice::new(NoticeLevel::Info, text)));
         }
     });
-    let untold = player.untold();
+    let hidden_from = player.next_hidden_verdict();
     let verdicts_note = Memo::new(move |_| {
-        player.slow.track();
-        if player.keeps_quiet() {
+        player.run_revision.track();
+        if player.hides_verdicts() {
             return String::new();
         }
-        let untold = untold.get();
+        let hidden_from = hidden_from.get();
         player.read(|session| {
-            let told = session.verdicts().into_iter().map(|it| as_told(it, untold));
-            let held = summary(&told.collect::<Vec<_>>(), session.truncated().is_some());
+            let told = session.verdicts().into_iter().map(|it| mask_unrevealed(it, hidden_from));
+            let passed = summary(&told.collect::<Vec<_>>(), session.truncated().is_some());
             // Lines with errors are not checked, so the count alone would mislead.
-            let mistakes = session.diagnostics().iter().any(|diagnostic| !diagnostic.mild);
-            if mistakes && !held.is_empty() {
-                format!("{held}, mistakes in the text")
+            let has_errors = session.diagnostics().iter().any(|diagnostic| !diagnostic.is_warning);
+            if has_errors && !passed.is_empty() {
+                format!("{passed}, mistakes in the text")
             } else {
-                held
+                passed
             }
         })
     });
-    let kept = player.watch_slowly(|session| match session.branches().len() {
+    let branch_count = player.watch_run(|session| match session.branches().len() {
         0 => String::new(),
         count => format!("{count} kept"),
     });
     let narration = narration(player);
-    let words_hidden = RwSignal::new(false);
-    let taken = move |()| {
+    let captions_hidden = RwSignal::new(false);
+    let on_take_over = move |()| {
         notice.set(Some(Notice::new(
-            Tone::Plain,
+            NoticeLevel::Info,
             "From here on the run is yours: what the text had planned for later is taken out. Undo brings it back.",
         )));
     };
     // Key lookup is also available in an empty scenario.
-    let keyed = player.watch_text(move |session| {
-        let mut here =
-            player.labs.used_by(session).filter(|bench| !bench.courses.is_empty() || bench.places);
-        here.by_ref().next().is_none() || player.labs.used_by(session).any(|bench| bench.places)
+    let has_key_lookup = player.watch_text(move |session| {
+        let mut active = player
+            .labs
+            .used_by(session)
+            .filter(|lab_ui| !lab_ui.time_series.is_empty() || lab_ui.supports_key_lookup);
+        active.by_ref().next().is_none()
+            || player.labs.used_by(session).any(|lab_ui| lab_ui.supports_key_lookup)
     });
-    let logged =
-        player.watch_text(move |session| player.labs.used_by(session).any(|bench| bench.runs_on));
-    let machines = player.watch_text(|session| {
+    let logged = player.watch_text(move |session| {
+        player.labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics)
+    });
+    let has_machines = player.watch_text(|session| {
         let mut stores = session.scenario().stores();
         stores.any(|spec| spec.kind.lab().has_machines)
     });
     let captioned = player.watch_text(Session::has_captions);
-    let folded = move |panel: &'static Panel| {
+    let panel_view = move |panel: &'static Panel| {
         view! { <Fold name=panel.name title=panel.title open=panel.open>{(panel.view)(player, notice)}</Fold> }
     };
     // Keyed by name, so a panel keeps its state while its lab is in use.
-    let panels = move |of: fn(&Bench) -> &'static [Panel]| {
-        let here = player.watch_text(move |session| {
-            let named = player.labs.used_by(session).flat_map(of).map(|panel| panel.name);
+    let panels = move |panels_of: fn(&LabUi) -> &'static [Panel]| {
+        let active = player.watch_text(move |session| {
+            let named = player.labs.used_by(session).flat_map(panels_of).map(|panel| panel.name);
             named.collect::<Vec<&'static str>>()
         });
         let panel = move |name: &'static str| {
-            player.labs.views.iter().copied().flat_map(of).find(|panel| panel.name == name)
+            player.labs.views.iter().copied().flat_map(panels_of).find(|panel| panel.name == name)
         };
-        view! { <For each=move || here.get() key=|name| *name let:name>{panel(name).map(folded)}</For> }
+        view! { <For each=move || active.get() key=|name| *name let:name>{panel(name).map(panel_view)}</For> }
     };
     view! {
         <div
             class="lab"
             class:embed=embed
             class:logged=move || logged.get()
-            class:papered=move || !machines.get()
+            class:papered=move || !has_machines.get()
             class:captioned=move || captioned.get()
             class:no-script=move || !script_open.get()
             class:no-inspector=move || !inspector_open.get()
@@ -246,7 +252,7 @@ pub fn Lab(
             // The controls come first in tab order; the grid places them below the stage.
             <footer class="lab-foot">
                 <Transport player=player />
-                <Later><Timeline player=player picked=picked /></Later>
+                <Later><Timeline player=player picked=selected_series /></Later>
             </footer>
             <main class="lab-body">
                 <Show when=move || !embed>
@@ -255,60 +261,60 @@ pub fn Lab(
                         <Show when=move || is_phone.get()>
                             <p class="seed-row quiet">"Seed "{seed}<NewSeed player=player /></p>
                         </Show>
-                        <Fold name="book" title="Words of the language" open=false><Book player=player /></Fold>
+                        <Fold name="book" title="Words of the language" open=false><LanguageReference player=player /></Fold>
                     </section>
-                    <Border label="Width of the script" width=script_width />
+                    <Splitter label="Width of the script" width=script_width />
                 </Show>
                 <section class="stage-side" id="stage" tabindex="-1" aria-label="Stage">
-                    <Show when=move || sight.get() != StageMode::Nodes fallback=move || {
+                    <Show when=move || mode.get() != StageMode::Nodes fallback=move || {
                         view! {
-                            <div class="stages" class:two=move || beside.with(Option::is_some)>
+                            <div class="stages" class:two=move || compared_branch.with(Option::is_some)>
                                 <Later><Stage player=player /></Later>
-                                <For each=move || beside.get() key=Beside::clone let:branch>
+                                <For each=move || compared_branch.get() key=ComparedBranch::clone let:branch>
                                     <BesideStage player=player branch=branch />
                                 </For>
                             </div>
                         }
                     }>
-                        <Show when=move || sight.get() == StageMode::Messages><SpaceTime player=player /></Show>
-                        <Show when=move || sight.get() == StageMode::History><HistoryView player=player /></Show>
-                        <Show when=move || sight.get() == StageMode::Results><Results player=player luck=luck /></Show>
+                        <Show when=move || mode.get() == StageMode::Messages><SpaceTime player=player /></Show>
+                        <Show when=move || mode.get() == StageMode::History><HistoryView player=player /></Show>
+                        <Show when=move || mode.get() == StageMode::Results><Results player=player luck=variance /></Show>
                         <Preparing player=player />
                     </Show>
                     <Halted player=player />
                     <div class="stage-tools">
-                        <Show when=move || sight.get() == StageMode::Nodes && machines.get()><Legend player=player /></Show>
-                        <StageSwitch player=player has_machines=machines />
+                        <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()><Legend player=player /></Show>
+                        <StageSwitch player=player has_machines=has_machines />
                     </div>
-                    <Caption player=player hidden=words_hidden />
-                    <Steps player=player hidden=words_hidden on_taken=taken />
-                    <Missing player=player notice=notice />
+                    <Caption player=player hidden=captions_hidden />
+                    <Steps player=player hidden=captions_hidden on_taken=on_take_over />
+                    <MissingFilePrompt player=player notice=notice />
                 </section>
                 <Show when=move || !embed>
-                    <Border label="Width of the inspector" width=inspector_width right=true />
+                    <Splitter label="Width of the inspector" width=inspector_width right=true />
                     <section class="side inspector-side" aria-label="Inspector and results">
                         <div id="panel-inspect" class="side-part">
                             <Fold name="inspector" title="Inspector"><Inspector player=player /></Fold>
-                            {panels(|bench| bench.panels)}
-                            <Show when=move || keyed.get()>
-                                <Fold name="where" title="Where does my key go?" open=false><WhereIs player=player /></Fold>
-                                <Fold name="keys" title="Your keys" open=false><Keys player=player notice=notice /></Fold>
-                                {player.labs.views.iter().flat_map(|bench| bench.tools).map(folded).collect_view()}
+                            {panels(|lab_ui| lab_ui.panels)}
+                            <Show when=move || has_key_lookup.get()>
+                                <Fold name="where" title="Where does my key go?" open=false><KeyLookup player=player /></Fold>
+                                <Fold name="keys" title="Your keys" open=false><KeyImportPanel player=player notice=notice /></Fold>
+                                {player.labs.views.iter().flat_map(|lab_ui| lab_ui.tool_panels).map(panel_view).collect_view()}
                             </Show>
                         </div>
                         <div id="panel-results" class="side-part">
-                            {panels(|bench| bench.results)}
-                            <Fold name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><Next player=player /></Fold>
+                            {panels(|lab_ui| lab_ui.result_panels)}
+                            <Fold name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><NextScenario player=player /></Fold>
                             <Fold name="sweep" title="Many seeds" open=false><SweepPanel player=player /></Fold>
-                            <Fold name="metrics" title="Figures"><Later><Metrics player=player luck=luck /></Later></Fold>
+                            <Fold name="metrics" title="Figures"><Later><Metrics player=player luck=variance /></Later></Fold>
                         </div>
                         <div id="panel-log" class="side-part">
-                            <Until player=player narrow=true />
+                            <RunUntil player=player narrow=true />
                             {move || {
                                 let open = is_log_tab.get();
                                 view! { <Fold name="log" title="Log" open=open><Trace player=player /></Fold> }
                             }}
-                            <Fold name="branches" title="Branches" note=kept open=false><Branches player=player beside=beside /></Fold>
+                            <Fold name="branches" title="Branches" note=branch_count open=false><Branches player=player beside=compared_branch /></Fold>
                         </div>
                     </section>
                 </Show>
@@ -321,12 +327,12 @@ pub fn Lab(
                 /></nav>
             </Show>
             <Show when=move || embed>
-                <header><h1 class="hidden-words">{move || header.get().0}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::whole(&Address { embed: false, ..address_of(player, false) }) }>
+                <header><h1 class="hidden-words">{move || header.get().0}</h1><a class="embed-open" target="_blank" rel="noopener" href=move || { player.clock.track(); url::absolute(&UrlState { embed: false, ..address_of(player, false) }) }>
                     <Icon name="open" />
                     "Shardlab"
                 </a></header>
             </Show>
-            <KeyHelp open=keys_open keys=key::list() />
+            <KeyHelp open=keys_open keys=shortcuts::help_entries() />
             <LiveRegion said=narration />
         </div>
     }
@@ -348,10 +354,10 @@ fn use_side_panel(name: &'static str, default: bool) -> (RwSignal<bool>, Callbac
 #[component]
 fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
     let nodes_label = player.watch_text(move |session| {
-        player.labs.used_by(session).find_map(|bench| bench.word).unwrap_or("Nodes")
+        player.labs.used_by(session).find_map(|lab_ui| lab_ui.stage_label).unwrap_or("Nodes")
     });
     let has_legend = player.watch_text(move |session| {
-        player.labs.used_by(session).any(|bench| !bench.legend.is_empty())
+        player.labs.used_by(session).any(|lab_ui| !lab_ui.legend.is_empty())
     });
     let button = move |role: &'static str, mode: StageMode| {
         let label = move || match mode {
@@ -365,9 +371,9 @@ fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
             StageMode::History => !has_machines.get(),
             StageMode::Nodes | StageMode::Results => false,
         };
-        let pressed = move || (player.sight.get() == mode).to_string();
+        let pressed = move || (player.stage_mode.get() == mode).to_string();
         view! {
-            <button type="button" data-role=role hidden=hidden aria-pressed=pressed on:click=move |_| player.sight.set(mode)>{label}</button>
+            <button type="button" data-role=role hidden=hidden aria-pressed=pressed on:click=move |_| player.stage_mode.set(mode)>{label}</button>
         }
     };
     view! {
@@ -382,9 +388,9 @@ fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
 
 /// Link to the next scenario on the learning path.
 #[component]
-fn Next(player: Player) -> impl IntoView {
+fn NextScenario(player: Player) -> impl IntoView {
     let next = player.watch_text(|session| {
-        scenarios::next(&session.title()).map(|next| (next.name, next.title))
+        scenarios::next_on_path(&session.title()).map(|next| (next.name, next.title))
     });
     view! {
         {move || next.get().map(|(name, title)| view! {
@@ -396,20 +402,20 @@ fn Next(player: Player) -> impl IntoView {
 #[component]
 fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
     view! {
-        <Button label="Scenario as text" on_press=move |()| export::file("scenario.lab", "text/plain", &player.text.get_untracked()) />
+        <Button label="Scenario as text" on_press=move |()| export::download_text("scenario.lab", "text/plain", &player.text.get_untracked()) />
         <Button label="Trace as JSON" on_press=move |()| {
             let trace = player.read(export::trace_json);
-            export::file("trace.json", "application/json", &trace);
+            export::download_text("trace.json", "application/json", &trace);
         } />
-        <Button label="Picture as SVG" on_press=move |()| export::svg(export::picture(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
-        <Button label="Picture as PNG" on_press=move |()| export::png(export::picture(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
+        <Button label="Picture as SVG" on_press=move |()| export::download_svg(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
+        <Button label="Picture as PNG" on_press=move |()| export::download_png(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
         <Button label="Code to embed it" on_press=move |()| {
-            let address = url::whole(&address_of(player, true));
+            let address = url::absolute(&address_of(player, true));
             let code = format!("<iframe src=\"{address}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>");
-            notice.set(Some(if export::copy(&code) {
-                Notice::new(Tone::Good, "The code to embed this moment is on your clipboard.")
+            notice.set(Some(if export::copy_to_clipboard(&code) {
+                Notice::new(NoticeLevel::Success, "The code to embed this moment is on your clipboard.")
             } else {
-                Notice::new(Tone::Plain, format!("This browser does not let a page copy; this is the code: {code}"))
+                Notice::new(NoticeLevel::Info, format!("This browser does not let a page copy; this is the code: {code}"))
             }));
         } />
         <Button label="Print" on_press=move |()| { let _ = window().print(); } />
@@ -418,13 +424,13 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
 
 /// The URL state of the current view.
 #[must_use]
-pub fn address_of(player: Player, embed: bool) -> Address {
-    Address {
+pub fn address_of(player: Player, embed: bool) -> UrlState {
+    UrlState {
         link: player.read(Session::link),
-        at: Some(player.read(Session::goal).0),
-        chosen: player.chosen.get_untracked(),
-        sight: Some(player.sight.get_untracked())
-            .filter(|mode| *mode != player.read(StageMode::of)),
+        at: Some(player.read(Session::seek_target).0),
+        selection: player.selection.get_untracked(),
+        stage_mode: Some(player.stage_mode.get_untracked())
+            .filter(|mode| *mode != player.read(StageMode::default_for)),
         embed,
     }
 }
@@ -432,19 +438,19 @@ pub fn address_of(player: Player, embed: bool) -> Address {
 /// The latest verdict, caption, fault or annotation, for screen readers.
 fn narration(player: Player) -> Memo<String> {
     Memo::new(move |_| {
-        player.beat.track();
+        player.throttled_revision.track();
         player.playing.track();
         let now = player.clock.get_untracked();
         player.lanes.with(|lanes| {
-            let newest = |marks: &[MarkFact]| {
+            let newest = |marks: &[MarkerView]| {
                 let after = marks.partition_point(|mark| mark.at.0 <= now);
-                after.checked_sub(1).map(|place| (marks[place].at.0, marks[place].text.clone()))
+                after.checked_sub(1).map(|index| (marks[index].at.0, marks[index].text.clone()))
             };
             [
                 newest(&lanes.faults),
                 newest(&lanes.notes),
                 newest(&lanes.captions),
-                decided(&lanes.verdicts, now),
+                latest_verdict(&lanes.verdicts, now),
             ]
             .into_iter()
             .flatten()
@@ -455,33 +461,36 @@ fn narration(player: Player) -> Memo<String> {
 }
 
 /// Time and description of the latest verdict. Simultaneous verdicts are summarized as a count.
-fn decided(verdicts: &[(MarkFact, Outcome)], now: u64) -> Option<(u64, String)> {
+fn latest_verdict(verdicts: &[(MarkerView, Outcome)], now: u64) -> Option<(u64, String)> {
     let past = || verdicts.iter().filter(move |(mark, _)| mark.at.0 <= now);
     let at = past().map(|(mark, _)| mark.at.0).max()?;
-    let here: Vec<_> = past().filter(|(mark, _)| mark.at.0 == at).collect();
-    let held = here.iter().filter(|(_, it)| matches!(it, Outcome::Held | Outcome::Caught)).count();
+    let latest: Vec<_> = past().filter(|(mark, _)| mark.at.0 == at).collect();
+    let passed =
+        latest.iter().filter(|(_, it)| matches!(it, Outcome::Held | Outcome::Caught)).count();
     Some((
         at,
-        match here.as_slice() {
+        match latest.as_slice() {
             [(mark, Outcome::Held | Outcome::Caught)] => format!("as expected, {}", mark.text),
             [(mark, Outcome::Failed)] => format!("{} was expected, and does not hold", mark.text),
-            many => format!("{held} of {} expectations hold", many.len()),
+            many => format!("{passed} of {} expectations hold", many.len()),
         },
     ))
 }
 
 /// Opens a scenario at the time and with the selection given by `address`.
 #[must_use]
-pub fn open(labs: &'static Labs, text: &str, address: &Address) -> Player {
+pub fn open(labs: &'static Labs, text: &str, address: &UrlState) -> Player {
     let player = Player::open(labs, text);
     let end = player.read(|session| session.end().0);
-    player.speed.set(pace::for_length(end, 24.0));
-    shardlab_ui::shell::keep_text(text);
+    player.speed.set(speed::for_duration(end, 24.0));
+    shardlab_ui::shell::save_scenario(text);
     if let Some(at) = address.at {
         player.seek(at);
     }
-    player.chosen.set(address.chosen.clone());
-    player.sight.set(address.sight.unwrap_or_else(|| player.read(StageMode::of)));
-    player.nudge();
+    player.selection.set(address.selection.clone());
+    player
+        .stage_mode
+        .set(address.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
+    player.request_frames();
     player
 }

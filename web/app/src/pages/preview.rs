@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use leptos::html;
 use leptos::prelude::*;
 use serde::{Deserialize, Serialize};
-use shardlab_ui::widgets::measure::in_sight;
+use shardlab_ui::widgets::measure::use_visibility;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{Element, HtmlElement, Response, SvgElement};
@@ -62,7 +62,7 @@ async fn fetch() -> Result<Vec<Preview>, JsValue> {
 #[component]
 pub(super) fn Picture(preview: Signal<Option<&'static Preview>>) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
-    let visible = in_sight(node);
+    let visible = use_visibility(node);
     let seen = Memo::new(move |seen| seen == Some(&true) || visible.get());
     Effect::new(move || {
         if seen.get()

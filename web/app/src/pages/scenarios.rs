@@ -43,27 +43,27 @@ const THEMES: [(&str, &[&str]); 22] = [
     ("Transactions across shards", &["commit"]),
     ("Storage engines", &["storage"]),
     ("SQL over shards", &["sql"]),
-    (JUDGED, &["linearizable"]),
+    (HISTORY_THEME, &["linearizable"]),
     ("Bugs to switch on", &["bug"]),
 ];
 
-pub const JUDGED: &str = "What clients saw";
+pub const HISTORY_THEME: &str = "What clients saw";
 
 /// An ordered sequence of scenarios for one goal.
-pub struct Path {
+pub struct LearningPath {
     pub title: &'static str,
     /// Completes the sentence "At the end you know ...".
-    pub end: &'static str,
+    pub outcome: &'static str,
     /// Scenario names. A scenario is on at most one path, so its successor is unique.
     pub steps: &'static [&'static str],
     /// Label and route of a page that accepts the user's own data.
-    pub own: Option<(&'static str, &'static str)>,
+    pub own_data_link: Option<(&'static str, &'static str)>,
 }
 
-pub const PATHS: [Path; 3] = [
-    Path {
+pub const LEARNING_PATHS: [LearningPath; 3] = [
+    LearningPath {
         title: "I must choose a shard key",
-        end: "which strategy, how many shards, and what a hot key costs",
+        outcome: "which strategy, how many shards, and what a hot key costs",
         steps: &[
             "four-to-five",
             "paper-eight-to-nine",
@@ -76,11 +76,11 @@ pub const PATHS: [Path; 3] = [
             "directory-tenant",
             "sql-own",
         ],
-        own: Some(("Compare the columns of your table", url::CHOOSE)),
+        own_data_link: Some(("Compare the columns of your table", url::CHOOSE_KEY_ROUTE)),
     },
-    Path {
+    LearningPath {
         title: "I want to understand consensus",
-        end: "how a leader is found, what it may promise, and which reads to trust",
+        outcome: "how a leader is found, what it may promise, and which reads to trust",
         steps: &[
             "raft-election",
             "raft-leader-falls",
@@ -91,11 +91,11 @@ pub const PATHS: [Path; 3] = [
             "reads-log",
             "reads-lease-drift",
         ],
-        own: None,
+        own_data_link: None,
     },
-    Path {
+    LearningPath {
         title: "I have an interview",
-        end: "replicas, quorums, transactions and load, each with a run that proves it",
+        outcome: "replicas, quorums, transactions and load, each with a run that proves it",
         steps: &[
             "crash-three-copies",
             "quorum-strict",
@@ -106,16 +106,16 @@ pub const PATHS: [Path; 3] = [
             "load-closed-loop",
             "load-knee",
         ],
-        own: None,
+        own_data_link: None,
     },
 ];
 
 /// Looks up the successor by title, so that an edited scenario stays on its path.
 #[must_use]
-pub fn next(title: &str) -> Option<&'static Header> {
-    let here = HEADERS.iter().find(|header| header.title == title)?.name;
-    let steps = PATHS.iter().find_map(|path| {
-        let at = path.steps.iter().position(|step| *step == here)?;
+pub fn next_on_path(title: &str) -> Option<&'static Header> {
+    let current = HEADERS.iter().find(|header| header.title == title)?.name;
+    let steps = LEARNING_PATHS.iter().find_map(|path| {
+        let at = path.steps.iter().position(|step| *step == current)?;
         path.steps.get(at + 1)
     });
     steps.and_then(|name| header(name))
@@ -123,7 +123,7 @@ pub fn next(title: &str) -> Option<&'static Header> {
 
 /// The source of a scenario; empty if the name is unknown.
 #[must_use]
-pub fn named(name: &str) -> String {
+pub fn source_of(name: &str) -> String {
     header(name).map_or("", |header| header.text).to_owned()
 }
 
@@ -137,7 +137,7 @@ pub fn header(name: &str) -> Option<&'static Header> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
     Basics,
-    Usual,
+    Intermediate,
     Advanced,
 }
 
@@ -153,7 +153,7 @@ impl Header {
         match (has("basics"), has("advanced") || has("bug")) {
             (true, _) => Level::Basics,
             (_, true) => Level::Advanced,
-            _ => Level::Usual,
+            _ => Level::Intermediate,
         }
     }
 
@@ -169,7 +169,7 @@ impl Header {
 }
 
 /// Space-separated search terms, and the gallery's term for them.
-const MEANT: [(&str, &str); 17] = [
+const SYNONYMS: [(&str, &str); 17] = [
     ("p50 p95 p99 p99.9 percentile slow slower tail", "latency"),
     ("csv table excel", "column"),
     ("drift skew ntp", "clock"),
@@ -190,7 +190,7 @@ const MEANT: [(&str, &str); 17] = [
 ];
 
 /// Phrases that are replaced before the query is split into words.
-const TERMS: [(&str, &str); 5] = [
+const PHRASE_SYNONYMS: [(&str, &str); 5] = [
     ("consistent hashing", "vnode"),
     ("consistent hash", "vnode"),
     ("coordinated omission", "closed loop"),
@@ -198,49 +198,50 @@ const TERMS: [(&str, &str); 5] = [
     ("two phase", "two-phase"),
 ];
 
-const IDLE: &str = " a an and are data do does from happens how i in is it many much my of on or should the there to what when which why \
+const STOP_WORDS: &str = " a an and are data do does from happens how i in is it many much my of on or should the there to what when which why \
      with ";
 
 /// Whether `text` contains the word or its synonym. A number means "growth", as in `8 to 9`.
-fn says(text: &str, word: &str) -> bool {
-    let known = MEANT.iter().find(|(said, _)| said.split(' ').any(|one| one == word));
-    let meant = if word.parse::<u32>().is_ok() { Some("growth") } else { known.map(|it| it.1) };
+fn matches_term(text: &str, word: &str) -> bool {
+    let known = SYNONYMS.iter().find(|(aliases, _)| aliases.split(' ').any(|one| one == word));
+    let synonym = if word.parse::<u32>().is_ok() { Some("growth") } else { known.map(|it| it.1) };
     // Strip a plural suffix.
     let one = word.strip_suffix('s').filter(|one| one.len() > 3).unwrap_or(word);
-    text.contains(one) || meant.is_some_and(|meant| text.contains(meant))
+    text.contains(one) || synonym.is_some_and(|synonym| text.contains(synonym))
 }
 
 /// Maximum duration in seconds, and its label.
-pub const LENGTHS: [(u32, &str); 2] = [(35, "Half a minute"), (60, "A minute")];
+pub const DURATION_FILTERS: [(u32, &str); 2] = [(35, "Half a minute"), (60, "A minute")];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Sought {
+pub struct GalleryFilter {
     /// Every word must occur in the title, summary, tags, name or theme.
-    pub words: String,
+    pub query: String,
     pub level: Option<Level>,
     /// Maximum duration.
     pub seconds: Option<u32>,
 }
 
-impl Sought {
+impl GalleryFilter {
     #[must_use]
-    pub fn fits(&self, header: &Header) -> bool {
+    pub fn matches(&self, header: &Header) -> bool {
         let theme = THEMES.get(header.theme()).map_or("", |theme| theme.0);
-        let said = [header.title, header.summary, header.tags, header.name, theme]
+        let haystack = [header.title, header.summary, header.tags, header.name, theme]
             .join(" ")
             .to_lowercase();
-        let ours = |words: String, (term, word): &(&str, &str)| words.replace(term, word);
-        let words = TERMS.iter().fold(self.words.to_lowercase(), ours);
-        let mut words =
-            words.split([' ', '?', ',', '→']).filter(|word| !IDLE.contains(&format!(" {word} ")));
-        words.all(|word| word.is_empty() || says(&said, word))
+        let replace_phrase = |query: String, (term, word): &(&str, &str)| query.replace(term, word);
+        let query = PHRASE_SYNONYMS.iter().fold(self.query.to_lowercase(), replace_phrase);
+        let mut query = query
+            .split([' ', '?', ',', '→'])
+            .filter(|word| !STOP_WORDS.contains(&format!(" {word} ")));
+        query.all(|word| word.is_empty() || matches_term(&haystack, word))
             && self.level.is_none_or(|level| level == header.level())
             && self.seconds.is_none_or(|seconds| header.seconds <= seconds)
     }
 }
 
 /// Listed first within their theme, in this order; the others follow by name.
-const FIRST: [&str; 17] = [
+const FEATURED: [&str; 17] = [
     "raft-election",
     "raft-leader-falls",
     "raft-split-vote",
@@ -269,9 +270,9 @@ pub fn themes() -> Vec<(&'static str, Vec<&'static Header>)> {
         themes[header.theme()].1.push(header);
     }
     for (_, list) in &mut themes {
-        let rank = |name: &str| FIRST.iter().position(|first| *first == name);
-        let place = |header: &&Header| rank(header.name).unwrap_or(FIRST.len());
-        list.sort_by_key(place);
+        let rank = |name: &str| FEATURED.iter().position(|first| *first == name);
+        let index = |header: &&Header| rank(header.name).unwrap_or(FEATURED.len());
+        list.sort_by_key(index);
     }
     themes.retain(|theme| !theme.1.is_empty());
     themes
@@ -282,23 +283,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_header_is_read_from_the_text() {
+    fn header_is_parsed_from_source() {
         let header = header("four-to-five").expect("it is there");
-        let text = named(header.name);
+        let text = source_of(header.name);
         assert_eq!(header.title, "Four shards become five");
         assert!(text.contains(header.title) && text.contains(header.summary));
         assert_eq!(header.tags().next(), Some("growth"));
-        assert!(named("none").is_empty());
+        assert!(source_of("none").is_empty());
     }
 
     #[test]
     #[cfg(not(target_arch = "wasm32"))]
-    fn every_text_is_that_of_its_file() {
+    fn embedded_sources_match_files() {
         for Header { name, .. } in HEADERS {
             let labs = std::fs::read_dir("../../static/scenarios").expect("the gallery").flatten();
             let mut files = labs.map(|lab| lab.path().join(format!("{name}.lab")));
             let file = files.find(|file| file.exists()).expect("a lab has the scenario");
-            assert_eq!(named(name), std::fs::read_to_string(file).expect("its file"));
+            assert_eq!(source_of(name), std::fs::read_to_string(file).expect("its file"));
         }
     }
 
@@ -306,8 +307,8 @@ mod tests {
     fn every_scenario_is_in_the_gallery_once() {
         let shown: usize = themes().iter().map(|theme| theme.1.len()).sum();
         assert_eq!(shown, HEADERS.len());
-        assert!(HEADERS.iter().all(|header| named(header.name).contains(header.title)));
-        for first in FIRST {
+        assert!(HEADERS.iter().all(|header| source_of(header.name).contains(header.title)));
+        for first in FEATURED {
             assert!(header(first).is_some(), "{first} is not there");
         }
     }
@@ -316,27 +317,30 @@ mod tests {
     fn a_path_leads_from_each_scenario_to_the_next() {
         let title = |name| header(name).expect("a scenario").title;
         let mut seen: Vec<&str> = Vec::new();
-        for path in &PATHS {
+        for path in &LEARNING_PATHS {
             for pair in path.steps.windows(2) {
-                assert_eq!(next(title(pair[0])).map(|header| header.name), Some(pair[1]));
+                assert_eq!(next_on_path(title(pair[0])).map(|header| header.name), Some(pair[1]));
             }
-            assert_eq!(path.steps.last().and_then(|last| next(title(last))), None);
+            assert_eq!(path.steps.last().and_then(|last| next_on_path(title(last))), None);
             seen.extend(path.steps);
         }
         let count = seen.len();
         seen.sort_unstable();
         seen.dedup();
         assert_eq!(seen.len(), count, "a scenario stands on two paths");
-        assert_eq!(next("Something else"), None);
+        assert_eq!(next_on_path("Something else"), None);
     }
 
     #[test]
-    fn the_gallery_is_searched_by_words_level_and_time() {
-        let found = |sought: Sought| HEADERS.iter().filter(|header| sought.fits(header)).count();
-        let words = |words: &str| found(Sought { words: words.to_owned(), ..Sought::default() });
-        assert_eq!(words(""), HEADERS.len());
-        assert!(words("LEASE clock") > 0 && words("lease clock") < words("lease"));
-        assert_eq!(words("no such thing"), 0);
+    fn filters_by_query_level_and_duration() {
+        let found =
+            |filter: GalleryFilter| HEADERS.iter().filter(|header| filter.matches(header)).count();
+        let query = |query: &str| {
+            found(GalleryFilter { query: query.to_owned(), ..GalleryFilter::default() })
+        };
+        assert_eq!(query(""), HEADERS.len());
+        assert!(query("LEASE clock") > 0 && query("lease clock") < query("lease"));
+        assert_eq!(query("no such thing"), 0);
         for natural in [
             "p99",
             "drift",
@@ -350,16 +354,17 @@ mod tests {
             "what happens to p99 when a node is slow?",
             "how much data moves from 8 to 9 shards?",
         ] {
-            let count = words(natural);
+            let count = query(natural);
             assert!(count > 0 && count < HEADERS.len() / 2, "{natural}: {count}");
         }
         // A prefix matches at least as much as the whole word.
-        assert!(words("lea") >= words("lease"));
-        let levels = [Level::Basics, Level::Usual, Level::Advanced]
-            .map(|level| found(Sought { level: Some(level), ..Sought::default() }));
+        assert!(query("lea") >= query("lease"));
+        let levels = [Level::Basics, Level::Intermediate, Level::Advanced]
+            .map(|level| found(GalleryFilter { level: Some(level), ..GalleryFilter::default() }));
         assert!(levels.iter().all(|count| *count >= 15), "{levels:?}");
         assert_eq!(levels.iter().sum::<usize>(), HEADERS.len());
-        let short = LENGTHS.map(|it| found(Sought { seconds: Some(it.0), ..Sought::default() }));
+        let short = DURATION_FILTERS
+            .map(|it| found(GalleryFilter { seconds: Some(it.0), ..GalleryFilter::default() }));
         assert!((15..HEADERS.len() / 2).contains(&short[0]), "{short:?} are short");
         assert!(short[0] < short[1] && short[1] < HEADERS.len(), "{short:?} are short");
     }

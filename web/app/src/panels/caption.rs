@@ -2,36 +2,37 @@
 
 use leptos::prelude::*;
 
-use shardlab_ui::player::{Player, fact::MarkFact};
+use shardlab_ui::player::{Player, fact::MarkerView};
 use shardlab_ui::widgets::button::Button;
 
 #[component]
 pub fn Caption(player: Player, #[prop(into, optional)] hidden: Signal<bool>) -> impl IntoView {
-    let said = player.see(|scene| scene.caption.as_ref().map(|caption| caption.text.clone()));
+    let text = player
+        .watch_snapshot(|snapshot| snapshot.caption.as_ref().map(|caption| caption.text.clone()));
     view! {
-        <Show when=move || said.get().is_some() && !hidden.get()>
-            <p class="caption" data-role="caption">{move || said.get()}</p>
+        <Show when=move || text.get().is_some() && !hidden.get()>
+            <p class="caption" data-role="caption">{move || text.get()}</p>
         </Show>
     }
 }
 
-fn moments(marks: &[MarkFact]) -> Vec<u64> {
-    let mut moments: Vec<u64> = marks.iter().map(|mark| mark.at.0).collect();
-    moments.dedup();
-    moments
+fn caption_times(marks: &[MarkerView]) -> Vec<u64> {
+    let mut times: Vec<u64> = marks.iter().map(|mark| mark.at.0).collect();
+    times.dedup();
+    times
 }
 
 /// Seeks to the next or previous caption; the end of the run follows the last one. Returns whether
 /// there was a target.
 pub fn step(player: Player, forward: bool) -> bool {
     let now = player.clock.get_untracked();
-    let moments = player.lanes.with_untracked(|lanes| moments(&lanes.captions));
+    let times = player.lanes.with_untracked(|lanes| caption_times(&lanes.captions));
     let target = if forward {
         let end = player.read(|session| session.end().0);
-        let told = !moments.is_empty();
-        moments.into_iter().find(|at| *at > now).or((told && now < end).then_some(end))
+        let has_captions = !times.is_empty();
+        times.into_iter().find(|at| *at > now).or((has_captions && now < end).then_some(end))
     } else {
-        moments.into_iter().rfind(|at| *at < now)
+        times.into_iter().rfind(|at| *at < now)
     };
     if let Some(at) = target {
         player.pause();
@@ -48,25 +49,25 @@ pub fn Steps(
     #[prop(into)]
     on_taken: Callback<()>,
 ) -> impl IntoView {
-    let all = Memo::new(move |_| player.lanes.with(|lanes| moments(&lanes.captions)));
+    let all = Memo::new(move |_| player.lanes.with(|lanes| caption_times(&lanes.captions)));
     let done = Memo::new(move |_| {
         let now = player.clock.get();
         all.with(|all| all.partition_point(|at| *at <= now))
     });
     let count = move || all.with(Vec::len);
     let ended = Memo::new(move |_| player.clock.get() >= player.read(|session| session.end().0));
-    let place = move || match done.get() {
+    let position = move || match done.get() {
         0 if count() == 1 => "1 step".to_owned(),
         0 => format!("{} steps", count()),
         done if done == count() && ended.get() => "The end".to_owned(),
         done => format!("{done} of {}", count()),
     };
-    let take = move |()| {
+    let take_over = move |()| {
         player.pause();
-        player.take_over();
+        player.drop_future_statements();
         on_taken.run(());
     };
-    let word = Memo::new(move |_| {
+    let toggle_label = Memo::new(move |_| {
         if hidden.get() { "Show the words" } else { "Hide the words" }.to_owned()
     });
     let at_end = Memo::new(move |_| done.get() == count() && ended.get());
@@ -79,11 +80,11 @@ pub fn Steps(
             <div class="steps" role="group" aria-label="Steps of the story" data-role="steps">
                 <Button label="Previous step" icon="back" bare=true class="plain small" key="<" role_name="step-previous"
                     disabled=at_start on_press=move |()| { step(player, false); } />
-                <span class="steps-place" data-role="steps-place" class:quiet=move || hidden.get()>{place}</span>
+                <span class="steps-place" data-role="steps-place" class:quiet=move || hidden.get()>{position}</span>
                 <Button label="Next step" icon="next" bare=true class="plain small" key=">" role_name="step-next"
                     disabled=at_end on_press=move |()| { step(player, true); } />
-                <Button label="Edit from here" icon="branch" class="plain small" role_name="take-over" on_press=take />
-                <Button label=word class="plain small" role_name="hide-steps" on_press=move |()| hidden.update(|hidden| *hidden = !*hidden) />
+                <Button label="Edit from here" icon="branch" class="plain small" role_name="take-over" on_press=take_over />
+                <Button label=toggle_label class="plain small" role_name="hide-steps" on_press=move |()| hidden.update(|hidden| *hidden = !*hidden) />
             </div>
         </Show>
     }

@@ -11,15 +11,15 @@ use web_sys::{File, HtmlInputElement};
 
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::source::lacks;
-use shardlab_ui::player::fact::{Edit, FILE_KEYS_MAX, Session, csv};
+use shardlab_ui::player::fact::key_source::lacks_column;
+use shardlab_ui::player::fact::{Edit, MAX_FILE_KEYS, Session, csv};
 use shardlab_ui::widgets::button::Button;
-use shardlab_ui::widgets::notice::{Notice, Tone};
+use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
 /// Files are read in chunks to keep the page responsive.
-const PIECE: f64 = 2_097_152.0;
+const CHUNK_BYTES: f64 = 2_097_152.0;
 /// Pasted keys become part of the scenario, and so must fit in its link.
-const PASTED_MAX: usize = 60_000;
+const MAX_PASTED_BYTES: usize = 60_000;
 
 thread_local! {
     /// The shard key advisor's table, retained so that the lab need not ask for it again.
@@ -27,191 +27,203 @@ thread_local! {
 }
 
 #[derive(Clone, Copy)]
-struct Intake {
+struct KeyImport {
     player: Player,
     notice: RwSignal<Option<Notice>>,
-    picked: StoredValue<Option<File>, LocalStorage>,
+    file: StoredValue<Option<File>, LocalStorage>,
     /// Columns to choose from.
     columns: RwSignal<Vec<String>>,
-    busy: RwSignal<String>,
+    status: RwSignal<String>,
     /// Incremented for each read; reads of an older generation stop.
-    wanted: StoredValue<u32>,
+    generation: StoredValue<u32>,
 }
 
-impl Intake {
+impl KeyImport {
     fn new(player: Player, notice: RwSignal<Option<Notice>>) -> Self {
         Self {
             player,
             notice,
-            picked: StoredValue::new_local(None),
+            file: StoredValue::new_local(None),
             columns: RwSignal::new(Vec::new()),
-            busy: RwSignal::new(String::new()),
-            wanted: StoredValue::new(0),
+            status: RwSignal::new(String::new()),
+            generation: StoredValue::new(0),
         }
     }
 
     /// Cancels the current read and returns the next generation.
     fn stop(self) -> u32 {
-        self.busy.set(String::new());
-        self.wanted.update_value(|number| *number += 1);
-        self.wanted.get_value()
+        self.status.set(String::new());
+        self.generation.update_value(|generation| *generation += 1);
+        self.generation.get_value()
     }
 
-    fn tell(self, tone: Tone, words: String) {
+    fn report(self, tone: NoticeLevel, text: String) {
         // A read may outlive the panel.
-        self.busy.try_set(String::new());
-        self.notice.try_set(Some(Notice::new(tone, words)));
+        self.status.try_set(String::new());
+        self.notice.try_set(Some(Notice::new(tone, text)));
     }
 
     /// Reads the file's header. A single-column file is imported immediately.
-    fn look(self, file: File) {
+    fn open_file(self, file: File) {
         self.columns.set(Vec::new());
         if file.size() == 0.0 {
-            return self.tell(
-                Tone::Fault,
+            return self.report(
+                NoticeLevel::Error,
                 format!("{} is empty: there is nothing to place.", file.name()),
             );
         }
         spawn_local(async move {
-            let Some(first) = piece(&file, 0.0, 65_536.0).await else {
-                return self
-                    .tell(Tone::Fault, format!("{} cannot be read by this browser.", file.name()));
+            let Some(first) = read_chunk(&file, 0.0, 65_536.0).await else {
+                return self.report(
+                    NoticeLevel::Error,
+                    format!("{} cannot be read by this browser.", file.name()),
+                );
             };
-            if self.picked.is_disposed() {
+            if self.file.is_disposed() {
                 return;
             }
             if first.iter().take(4_096).filter(|byte| **byte == 0).count() > 8 {
-                return self.tell(
-                    Tone::Fault,
+                return self.report(
+                    NoticeLevel::Error,
                     format!("{} is no text: save it as CSV or plain text, in UTF-8.", file.name()),
                 );
             }
-            let columns = csv::headings(&first);
+            let columns = csv::headers(&first);
             // Use the column that the scenario names, if the file has it.
-            let wanted = self.player.read(|session| session.column_asked(&file.name()));
-            let wanted = wanted.filter(|column| !lacks(&first, column));
-            let several = columns.len() > 1;
-            self.picked.set_value(Some(file));
+            let selector = self.player.read(|session| session.requested_column(&file.name()));
+            let selector = selector.filter(|column| !lacks_column(&first, column));
+            let has_multiple = columns.len() > 1;
+            self.file.set_value(Some(file));
             // Keep offering the columns, so that the user can switch.
-            self.columns.set(if several { columns } else { Vec::new() });
-            match wanted {
-                Some(column) => self.read(column),
-                None if several => {}
-                None => self.read("1".to_owned()),
+            self.columns.set(if has_multiple { columns } else { Vec::new() });
+            match selector {
+                Some(column) => self.read_column(column),
+                None if has_multiple => {}
+                None => self.read_column("1".to_owned()),
             }
         });
     }
 
     /// Imports the column that `selector` identifies, by name or 1-based position.
-    fn read(self, wanted: String) {
-        let Some(file) = self.picked.get_value() else { return };
-        let number = self.stop();
+    fn read_column(self, selector: String) {
+        let Some(file) = self.file.get_value() else { return };
+        let generation = self.stop();
         spawn_local(async move {
             let name = file.name();
-            let before = wanted.parse().unwrap_or(1_usize).saturating_sub(1);
+            let skipped_columns = selector.parse().unwrap_or(1_usize).saturating_sub(1);
             let mut keys = Vec::new();
-            if wanted.parse::<usize>().is_err() {
-                csv::push_row(&mut keys, [&wanted]);
+            if selector.parse::<usize>().is_err() {
+                csv::push_row(&mut keys, [&selector]);
             }
-            let (mut at, mut count, mut odd) = (0.0, 0_usize, 0_usize);
+            let (mut at, mut count, mut non_utf8) = (0.0, 0_usize, 0_usize);
             let mut column = None;
-            while at < file.size() && count < FILE_KEYS_MAX {
-                let Some(next) = piece(&file, at, at + PIECE).await else {
-                    return self.tell(
-                        Tone::Fault,
+            while at < file.size() && count < MAX_FILE_KEYS {
+                let Some(chunk) = read_chunk(&file, at, at + CHUNK_BYTES).await else {
+                    return self.report(
+                        NoticeLevel::Error,
                         format!("{name} stopped being readable at {}.", unit::bytes(at)),
                     );
                 };
                 // The panel was closed or another file was selected.
-                if self.wanted.try_get_value() != Some(number) {
+                if self.generation.try_get_value() != Some(generation) {
                     return;
                 }
-                at += PIECE;
-                let column = column.get_or_insert_with(|| csv::Column::new(&next, &wanted));
-                let mut rest = &next[..];
-                while count < FILE_KEYS_MAX
+                at += CHUNK_BYTES;
+                let column =
+                    column.get_or_insert_with(|| csv::ColumnReader::new(&chunk, &selector));
+                let mut rest = &chunk[..];
+                while count < MAX_FILE_KEYS
                     && let Some(cell) = column.next(&mut rest, at >= file.size())
                 {
-                    odd += usize::from(std::str::from_utf8(cell).is_err());
-                    csv::push_row(&mut keys, std::iter::repeat_n(&[][..], before).chain([cell]));
+                    non_utf8 += usize::from(std::str::from_utf8(cell).is_err());
+                    csv::push_row(
+                        &mut keys,
+                        std::iter::repeat_n(&[][..], skipped_columns).chain([cell]),
+                    );
                     count += 1;
                 }
-                if column.underway() as f64 > PIECE {
-                    return self.tell(
-                        Tone::Fault,
+                if column.pending_bytes() as f64 > CHUNK_BYTES {
+                    return self.report(
+                        NoticeLevel::Error,
                         format!(
                             "{name} has a cell of more than {}: a quotation mark may be missing.",
-                            unit::bytes(PIECE)
+                            unit::bytes(CHUNK_BYTES)
                         ),
                     );
                 }
-                self.busy.set(format!(
+                self.status.set(format!(
                     "Reading {name}: {} of {}, {} keys",
                     unit::bytes(at.min(file.size())),
                     unit::bytes(file.size()),
-                    unit::grouped(count as u64)
+                    unit::with_commas(count as u64)
                 ));
             }
             if count == 0 {
-                return self.tell(Tone::Fault, format!("{name} has no keys in column {wanted}."));
+                return self.report(
+                    NoticeLevel::Error,
+                    format!("{name} has no keys in column {selector}."),
+                );
             }
-            let mut words = format!(
+            let mut text = format!(
                 "{} keys of {name} stay in this browser; a link to this run names the file but does not carry it.",
-                unit::grouped(count as u64)
+                unit::with_commas(count as u64)
             );
-            if odd > 0 {
-                words = format!(
-                    "{words} {} of them are not UTF-8 and are placed by their bytes.",
-                    unit::grouped(odd as u64)
+            if non_utf8 > 0 {
+                text = format!(
+                    "{text} {} of them are not UTF-8 and are placed by their bytes.",
+                    unit::with_commas(non_utf8 as u64)
                 );
             }
-            let tall = column.as_ref().and_then(csv::Column::tall);
-            if let Some(row) = tall {
-                words = format!(
-                    "A cell in row {row} has several lines: if that is not meant, a quotation mark is missing, and keys with it. {words}"
+            let multiline_row = column.as_ref().and_then(csv::ColumnReader::first_multiline_row);
+            if let Some(row) = multiline_row {
+                text = format!(
+                    "A cell in row {row} has several lines: if that is not meant, a quotation mark is missing, and keys with it. {text}"
                 );
             }
-            if count == FILE_KEYS_MAX {
-                words = format!(
-                    "{words} There are more; the first {} are used.",
-                    unit::grouped(count as u64)
+            if count == MAX_FILE_KEYS {
+                text = format!(
+                    "{text} There are more; the first {} are used.",
+                    unit::with_commas(count as u64)
                 );
             }
-            keep(&name, &keys).await;
+            store_file(&name, &keys).await;
             if self.player.text.is_disposed() {
                 return;
             }
-            give(self.player, &name, &keys);
-            let asked = self.player.read(|session| session.column_asked(&name));
-            if asked.as_ref() != Some(&wanted) {
-                self.player.rewrite(&Edit::LoadFile(&name, &wanted));
+            attach_file(self.player, &name, &keys);
+            let configured = self.player.read(|session| session.requested_column(&name));
+            if configured.as_ref() != Some(&selector) {
+                self.player.rewrite(&Edit::LoadFile(&name, &selector));
             }
-            self.tell(if tall.is_some() { Tone::Fault } else { Tone::Good }, words);
+            self.report(
+                if multiline_row.is_some() { NoticeLevel::Error } else { NoticeLevel::Success },
+                text,
+            );
         });
     }
 }
 
 /// Attaches a file to the session and seeks back to the current time.
-fn give(player: Player, name: &str, bytes: &[u8]) {
+fn attach_file(player: Player, name: &str, bytes: &[u8]) {
     player.change(|session| {
-        let now = session.goal();
-        session.give_file(name, bytes);
+        let now = session.seek_target();
+        session.add_file(name, bytes);
         session.seek(now);
     });
     // The source is unchanged, but everything derived from it is stale.
     player.text.notify();
-    player.nudge();
+    player.request_frames();
 }
 
 /// Reads the byte range `from..to`, clamped to the file size.
-pub async fn piece(file: &File, from: f64, to: f64) -> Option<Vec<u8>> {
+pub async fn read_chunk(file: &File, from: f64, to: f64) -> Option<Vec<u8>> {
     let blob = file.slice_with_f64_and_f64(from, to.min(file.size())).ok()?;
     let buffer = JsFuture::from(blob.array_buffer()).await.ok()?;
     Some(js_sys::Uint8Array::new(&buffer).to_vec())
 }
 
 /// Writes a file to browser storage, or reads it if `bytes` is null.
-async fn shelf(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
+async fn file_store(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
     let call = js_sys::Reflect::get(&js_sys::global(), &JsValue::from_str("shardlabFile")).ok()?;
     let call: js_sys::Function = call.dyn_into().ok()?;
     let promise = call.call2(&JsValue::NULL, &JsValue::from_str(name), bytes).ok()?;
@@ -219,13 +231,13 @@ async fn shelf(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
     found.is_object().then(|| js_sys::Uint8Array::new(&found).to_vec())
 }
 
-async fn keep(name: &str, bytes: &[u8]) {
+async fn store_file(name: &str, bytes: &[u8]) {
     // If storage is unavailable, the user is asked for the file again next time.
-    let _ = shelf(name, &js_sys::Uint8Array::from(bytes)).await;
+    let _ = file_store(name, &js_sys::Uint8Array::from(bytes)).await;
 }
 
 #[component]
-fn FileField(intake: Intake, label: &'static str) -> impl IntoView {
+fn FileField(intake: KeyImport, label: &'static str) -> impl IntoView {
     view! {
         <label class="button small">
             {label}
@@ -233,7 +245,7 @@ fn FileField(intake: Intake, label: &'static str) -> impl IntoView {
                 on:change=move |event: Event| {
                     let input = event_target::<HtmlInputElement>(&event);
                     if let Some(file) = input.files().and_then(|files| files.get(0)) {
-                        intake.look(file);
+                        intake.open_file(file);
                     }
                     input.set_value("");
                 } />
@@ -243,10 +255,10 @@ fn FileField(intake: Intake, label: &'static str) -> impl IntoView {
 
 /// Read progress and the column picker.
 #[component]
-fn ReadProgress(intake: Intake) -> impl IntoView {
+fn ReadProgress(intake: KeyImport) -> impl IntoView {
     view! {
-        <p role="status" data-role="reading">{move || intake.busy.get()}</p>
-        <Show when=move || intake.busy.with(|busy| !busy.is_empty())>
+        <p role="status" data-role="reading">{move || intake.status.get()}</p>
+        <Show when=move || intake.status.with(|status| !status.is_empty())>
             <div class="button-row"><Button label="Stop reading" class="small" role_name="stop-reading" on_press=move |()| { intake.stop(); } /></div>
         </Show>
         {move || {
@@ -257,11 +269,11 @@ fn ReadProgress(intake: Intake) -> impl IntoView {
                     {columns.into_iter().enumerate().map(|(at, name)| {
                         // A numeric heading would be mistaken for a column position.
                         let by_name = !name.is_empty() && name.parse::<usize>().is_err() && !name.contains('"');
-                        let wanted = if by_name { name.clone() } else { (at + 1).to_string() };
+                        let selector = if by_name { name.clone() } else { (at + 1).to_string() };
                         let label = if by_name { name } else { format!("Column {}", at + 1) };
-                        let (file, own) = (intake.picked.get_value().map(|it| it.name()).unwrap_or_default(), wanted.clone());
-                        let pressed = intake.player.watch_text(move |session| session.column_asked(&file).as_ref() == Some(&own));
-                        view! { <Button label=label class="small" pressed=pressed on_press=move |()| intake.read(wanted.clone()) /> }
+                        let (file, own) = (intake.file.get_value().map(|it| it.name()).unwrap_or_default(), selector.clone());
+                        let pressed = intake.player.watch_text(move |session| session.requested_column(&file).as_ref() == Some(&own));
+                        view! { <Button label=label class="small" pressed=pressed on_press=move |()| intake.read_column(selector.clone()) /> }
                     }).collect_view()}
                 </div>
             })
@@ -270,35 +282,37 @@ fn ReadProgress(intake: Intake) -> impl IntoView {
 }
 
 #[component]
-pub fn Keys(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
-    let intake = Intake::new(player, notice);
+pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
+    let intake = KeyImport::new(player, notice);
     let list = NodeRef::<html::Textarea>::new();
-    let place = move |()| {
+    let submit = move |()| {
         let Some(field) = list.get_untracked() else { return };
-        let words = field.value();
-        let keys: Vec<&str> = words.lines().map(str::trim).filter(|key| !key.is_empty()).collect();
+        let text = field.value();
+        let keys: Vec<&str> = text.lines().map(str::trim).filter(|key| !key.is_empty()).collect();
         let length = |key: &&str| Some(shardlab_ui::player::fact::quoted(key)?.len() + 1);
         let Some(length) = keys.iter().map(length).sum::<Option<usize>>() else {
-            let words =
+            let text =
                 "A key with a quotation mark cannot stand in the text: give the list as a file.";
-            return intake.tell(Tone::Fault, words.to_owned());
+            return intake.report(NoticeLevel::Error, text.to_owned());
         };
         if keys.is_empty() {
-            intake
-                .tell(Tone::Fault, "The list is empty: write or paste one key a line.".to_owned());
-        } else if length > PASTED_MAX {
-            intake.tell(
-                Tone::Fault,
+            intake.report(
+                NoticeLevel::Error,
+                "The list is empty: write or paste one key a line.".to_owned(),
+            );
+        } else if length > MAX_PASTED_BYTES {
+            intake.report(
+                NoticeLevel::Error,
                 format!(
                     "The list has {} keys, too many for a link: give it as a file.",
-                    unit::grouped(keys.len() as u64)
+                    unit::with_commas(keys.len() as u64)
                 ),
             );
         } else {
-            player.rewrite(&Edit::LoadThese(&keys));
-            intake.tell(
-                Tone::Good,
-                format!("{} keys stand in the text now.", unit::grouped(keys.len() as u64)),
+            player.rewrite(&Edit::LoadKeys(&keys));
+            intake.report(
+                NoticeLevel::Success,
+                format!("{} keys stand in the text now.", unit::with_commas(keys.len() as u64)),
             );
         }
     };
@@ -309,7 +323,7 @@ pub fn Keys(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
                 event.prevent_default();
                 let files = event.data_transfer().and_then(|data| data.files());
                 if let Some(file) = files.and_then(|files| files.get(0)) {
-                    intake.look(file);
+                    intake.open_file(file);
                 }
             }
         >
@@ -320,7 +334,7 @@ pub fn Keys(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
                 "Or a list, one key a line"
                 <textarea class="field pasted" rows="4" spellcheck="false" data-role="pasted" node_ref=list></textarea>
             </label>
-            <div class="button-row"><Button label="Place these keys" class="small" role_name="place-these" on_press=place /></div>
+            <div class="button-row"><Button label="Place these keys" class="small" role_name="place-these" on_press=submit /></div>
         </div>
     }
 }
@@ -332,9 +346,9 @@ fn missing(session: &Session) -> Vec<String> {
     names
 }
 
-fn why(session: &Session, name: &str) -> String {
+fn missing_reason(session: &Session, name: &str) -> String {
     let is_there = !session.missing_files().iter().any(|missing| missing == name);
-    match session.column_asked(name).filter(|_| is_there) {
+    match session.requested_column(name).filter(|_| is_there) {
         Some(column) => {
             format!(
                 "The column {column} of {name} has not been read so far: choose the file again."
@@ -348,8 +362,8 @@ fn why(session: &Session, name: &str) -> String {
 
 /// Asks for a file that the scenario needs.
 #[component]
-pub fn Missing(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
-    let intake = Intake::new(player, notice);
+pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
+    let intake = KeyImport::new(player, notice);
     let missing = Memo::new(move |_| {
         player.revision.track();
         player.read(missing)
@@ -359,14 +373,14 @@ pub fn Missing(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoVie
         for name in missing.get() {
             let table = TABLE.with_borrow(Clone::clone).filter(|file| file.name() == name);
             if let Some(table) = table {
-                intake.look(table);
+                intake.open_file(table);
                 continue;
             }
             spawn_local(async move {
-                if let Some(bytes) = shelf(&name, &JsValue::NULL).await
+                if let Some(bytes) = file_store(&name, &JsValue::NULL).await
                     && !player.text.is_disposed()
                 {
-                    give(player, &name, &bytes);
+                    attach_file(player, &name, &bytes);
                 }
             });
         }
@@ -374,7 +388,7 @@ pub fn Missing(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoVie
     view! {
         {move || missing.get().first().cloned().map(|name| view! {
             <div class="missing" role="alert" data-role="missing-file">
-                <p>{player.read(|session| why(session, &name))}</p>
+                <p>{player.read(|session| missing_reason(session, &name))}</p>
                 <FileField intake=intake label="Choose the file" />
                 <ReadProgress intake=intake />
             </div>
@@ -388,20 +402,20 @@ mod tests {
     use shardlab::LABS;
 
     #[test]
-    fn another_column_of_a_kept_file_is_missed() {
-        let kept = b"\"user id\"\n\"ann\"\n\"bob\"\n";
-        assert!(!lacks(kept, "user id") && !lacks(kept, "1"));
-        assert!(lacks(kept, "tenant") && lacks(kept, "2"));
+    fn stored_file_lacks_other_columns() {
+        let stored = b"\"user id\"\n\"ann\"\n\"bob\"\n";
+        assert!(!lacks_column(stored, "user id") && !lacks_column(stored, "1"));
+        assert!(lacks_column(stored, "tenant") && lacks_column(stored, "2"));
         // A column selected by position is padded with empty columns to keep that position.
-        assert!(lacks(b",\"x\"\n,\"y\"\n", "1") && !lacks(b",\"x\"\n,\"y\"\n", "2"));
+        assert!(lacks_column(b",\"x\"\n,\"y\"\n", "1") && !lacks_column(b",\"x\"\n,\"y\"\n", "2"));
     }
 
     #[test]
-    fn a_run_whose_text_names_another_column_asks_for_the_file() {
+    fn changing_column_requests_file_again() {
         let mut session =
             Session::open(LABS, "place jump, 4 nodes\nload file \"t.csv\" column \"id\"\n");
         assert_eq!(missing(&session), ["t.csv"]);
-        session.give_file("t.csv", b"id\n1\n2\n");
+        session.add_file("t.csv", b"id\n1\n2\n");
         assert!(missing(&session).is_empty());
         session.edit(&session.text().replace("\"id\"", "\"user\""));
         assert_eq!(missing(&session), ["t.csv"]);

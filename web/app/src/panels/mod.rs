@@ -1,16 +1,16 @@
 //! Panels of the lab page that apply to every lab.
 
-pub mod blank;
-pub mod book;
 pub mod caption;
+pub mod empty_stage;
 pub mod files;
 pub mod history;
+pub mod key_lookup;
 pub mod nemesis;
+pub mod reference;
 pub mod script;
 pub mod shrink;
 pub mod spacetime;
 pub mod sweep;
 pub mod trace;
 pub mod verdicts;
-pub mod whereis;
 pub mod worker_boundary;

@@ -3,12 +3,12 @@
 use leptos::prelude::*;
 use serde::Serialize;
 
-use shardlab_layout::mix::{MIXES, words};
+use shardlab_layout::mix::{FAULT_MIXES, fault_keywords};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{Edit, Session};
 
 /// Option value for a `nemesis` line that matches no preset.
-const OWN: &str = "own";
+const CUSTOM_MIX: &str = "own";
 
 /// The parts of a scenario into which faults can be injected.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
@@ -23,42 +23,43 @@ fn targets(session: &Session) -> FaultTargets {
     let stores = || session.scenario().stores();
     FaultTargets {
         machines: stores().any(|spec| spec.kind.lab().has_machines),
-        grouped: stores().any(|spec| spec.kind.lab().votes),
+        grouped: stores().any(|spec| spec.kind.lab().is_consensus_group),
     }
 }
 
 #[component]
 pub fn Nemesis(player: Player) -> impl IntoView {
     let targets = player.watch_text(targets);
-    let called = player.watch_text(Session::nemesis);
-    let now = Memo::new(move |_| {
+    let configured = player.watch_text(Session::nemesis);
+    let current = Memo::new(move |_| {
         let grouped = targets.get().grouped;
-        match called.get() {
+        match configured.get() {
             None => String::new(),
-            Some(called) => {
-                let known = MIXES.iter().position(|mix| words(mix, grouped) == called);
-                known.map_or_else(|| OWN.to_owned(), |at| at.to_string())
+            Some(configured) => {
+                let known =
+                    FAULT_MIXES.iter().position(|mix| fault_keywords(mix, grouped) == configured);
+                known.map_or_else(|| CUSTOM_MIX.to_owned(), |at| at.to_string())
             }
         }
     });
     let choose = move |event: web_sys::Event| {
         let value = event_target_value(&event);
-        let mix = value.parse::<usize>().ok().and_then(|at| MIXES.get(at));
-        if value == OWN {
+        let mix = value.parse::<usize>().ok().and_then(|at| FAULT_MIXES.get(at));
+        if value == CUSTOM_MIX {
             return;
         }
-        let words = mix.map(|mix| words(mix, targets.get_untracked().grouped));
-        player.rewrite(&Edit::Nemesis(words.as_deref()));
+        let text = mix.map(|mix| fault_keywords(mix, targets.get_untracked().grouped));
+        player.rewrite(&Edit::Nemesis(text.as_deref()));
     };
-    let means = move || {
+    let description = move || {
         if !targets.get().machines {
             return "Nothing runs here that could be troubled: this text has no machines."
                 .to_owned();
         }
-        let now = now.get();
-        match now.parse::<usize>().ok().and_then(|at| MIXES.get(at)) {
-            Some(mix) => mix.means.to_owned(),
-            None if now == OWN => "The nemesis of the text is a mix of its own.".to_owned(),
+        let current = current.get();
+        match current.parse::<usize>().ok().and_then(|at| FAULT_MIXES.get(at)) {
+            Some(mix) => mix.description.to_owned(),
+            None if current == CUSTOM_MIX => "The nemesis of the text is a mix of its own.".to_owned(),
             None => "A mix becomes a line of the text. The seed draws when and whom it hits; undo takes it back.".to_owned(),
         }
     };
@@ -75,20 +76,20 @@ pub fn Nemesis(player: Player) -> impl IntoView {
                     on:keydown=|event| event.stop_propagation()
                 >
                     {move || {
-                        let (now, grouped) = (now.get(), targets.get().grouped);
-                        let option = |value: String, name: &'static str, refused: bool| {
-                            let chosen = value == now;
-                            view! { <option value=value prop:selected=chosen disabled=refused>{name}</option> }
+                        let (current, grouped) = (current.get(), targets.get().grouped);
+                        let option = |value: String, name: &'static str, disabled: bool| {
+                            let selected = value == current;
+                            view! { <option value=value prop:selected=selected disabled=disabled>{name}</option> }
                         };
-                        let mixes = MIXES.iter().enumerate();
-                        let mixes = mixes.map(|(at, mix)| option(at.to_string(), mix.name, mix.grouped && !grouped));
-                        let own = (now == OWN).then(|| option(OWN.to_owned(), "As written", false));
+                        let mixes = FAULT_MIXES.iter().enumerate();
+                        let mixes = mixes.map(|(at, mix)| option(at.to_string(), mix.name, mix.replicated_only && !grouped));
+                        let custom = (current == CUSTOM_MIX).then(|| option(CUSTOM_MIX.to_owned(), "As written", false));
                         let none = option(String::new(), "Only what is written", false);
-                        std::iter::once(none).chain(mixes).chain(own).collect_view()
+                        std::iter::once(none).chain(mixes).chain(custom).collect_view()
                     }}
                 </select>
             </label>
-            <p class="quiet" id="nemesis-means" data-role="nemesis-means">{means}</p>
+            <p class="quiet" id="nemesis-means" data-role="nemesis-means">{description}</p>
         </div>
     }
 }
@@ -99,21 +100,21 @@ mod tests {
     use shardlab::LABS;
 
     #[test]
-    fn every_mix_is_understood() {
+    fn every_mix_parses() {
         let text = "raft 3 nodes\nat 1s crash n1\nend 8s\n";
-        for mix in &MIXES {
+        for mix in &FAULT_MIXES {
             let mut session = Session::open(LABS, text);
-            session.rewrite(&Edit::Nemesis(Some(&words(mix, true))));
-            assert!(session.text().contains(mix.words), "{}", session.text());
+            session.rewrite(&Edit::Nemesis(Some(&fault_keywords(mix, true))));
+            assert!(session.text().contains(mix.faults), "{}", session.text());
             // Warnings about keywords without effect are allowed.
-            let understood = session.diagnostics().iter().all(|problem| problem.mild);
-            assert!(understood, "{}", session.text());
+            let is_valid = session.diagnostics().iter().all(|diagnostic| diagnostic.is_warning);
+            assert!(is_valid, "{}", session.text());
             assert!(targets(&session) == FaultTargets { machines: true, grouped: true });
         }
     }
 
     #[test]
-    fn paper_cannot_be_troubled() {
+    fn static_placement_has_no_fault_targets() {
         let session = Session::open(LABS, "place a: ring, 4 nodes, 10 vnodes\nend 1s\n");
         assert!(!targets(&session).machines);
     }

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use shardlab_layout::unit;
 use shardlab_ui::export;
-use shardlab_ui::player::link_of;
+use shardlab_ui::player::encode_link;
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::Worker;
 use shardlab_worker::shrink::ShrinkJob;
@@ -46,8 +46,10 @@ impl Shrink {
 
     fn status(self) -> String {
         let (attempts, statements) = self.progress.get();
-        let progress =
-            format!("{} texts tried, {statements} statements left", unit::grouped(attempts.into()));
+        let progress = format!(
+            "{} texts tried, {statements} statements left",
+            unit::with_commas(attempts.into())
+        );
         if self.worker.is_running() {
             format!("Shrinking: {progress}")
         } else if self.minimized.with(Option::is_none) {
@@ -88,11 +90,11 @@ pub fn ShrinkPanel(
 
 #[component]
 fn Minimized(scenario: String) -> impl IntoView {
-    let link = format!("#{}", link_of(&scenario));
+    let link = format!("#{}", encode_link(&scenario));
     let copy_status = RwSignal::new("");
     let source = scenario.clone();
     let copy = move |()| {
-        let copied = export::copy(&source);
+        let copied = export::copy_to_clipboard(&source);
         copy_status.set(if copied { "Copied." } else { "This browser lets no page copy." });
     };
     view! {

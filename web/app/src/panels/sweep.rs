@@ -10,17 +10,17 @@ use web_sys::{Element, HtmlElement, HtmlInputElement};
 use super::nemesis::Nemesis;
 use super::shrink::{Shrink, ShrinkPanel};
 use super::worker_boundary::WorkerBoundary;
-use shardlab_layout::seeds::{CELLS_MAX, Fate, drawn, tally};
+use shardlab_layout::seeds::{MAX_CELLS, SeedStatus, tally, visible_indices};
 use shardlab_layout::unit;
-use shardlab_ui::player::fact::source::Files;
+use shardlab_ui::player::fact::key_source::Files;
 use shardlab_ui::player::fact::{Session, with_seed};
-use shardlab_ui::player::{Player, link_of};
+use shardlab_ui::player::{Player, encode_link};
 use shardlab_worker::shrink::ShrinkJob;
 use shardlab_worker::sweep::{SeedReport, SweepJob, SweepResponse};
 use shardlab_worker::{Attachments, Worker};
 
-const SEEDS_MAX: u64 = 10_000;
-const LISTED_MAX: usize = 50;
+const MAX_SEEDS: u64 = 10_000;
+const MAX_LISTED_FAILURES: usize = 50;
 
 /// The state of a sweep.
 #[derive(Clone, Copy)]
@@ -63,7 +63,9 @@ impl Sweep {
             SweepResponse::Done => {
                 self.worker.stop();
                 let seeds = self.seeds.read_untracked();
-                if let Some(report) = seeds.iter().find(|report| fate(report) == Fate::Failed) {
+                if let Some(report) =
+                    seeds.iter().find(|report| outcome(report) == SeedStatus::Failed)
+                {
                     self.start_shrink(report);
                 }
             }
@@ -87,31 +89,32 @@ impl Sweep {
 }
 
 /// Classifies the outcome of a seed.
-fn fate(report: &SeedReport) -> Fate {
+fn outcome(report: &SeedReport) -> SeedStatus {
     match report {
-        SeedReport { holds: true, .. } => Fate::Held,
-        SeedReport { failed, .. } if !failed.is_empty() => Fate::Failed,
+        SeedReport { holds: true, .. } => SeedStatus::Passed,
+        SeedReport { failed, .. } if !failed.is_empty() => SeedStatus::Failed,
         SeedReport { untested, undecided: 0, truncated: None, error: None, .. }
             if !untested.is_empty() =>
         {
-            Fate::Untested
+            SeedStatus::Untested
         }
-        _ => Fate::Unknown,
+        _ => SeedStatus::Unknown,
     }
 }
 
-fn told(report: &SeedReport) -> String {
+fn describe_seed(report: &SeedReport) -> String {
     let seed = report.seed;
-    match fate(report) {
-        Fate::Failed => format!("Seed {seed}: {}", report.failed.join("; ")),
-        Fate::Unknown => {
-            let why = report.error.as_deref().or(report.truncated.as_deref()).unwrap_or_default();
-            format!("Seed {seed}: {} not decided. {why}", report.undecided)
+    match outcome(report) {
+        SeedStatus::Failed => format!("Seed {seed}: {}", report.failed.join("; ")),
+        SeedStatus::Unknown => {
+            let reason =
+                report.error.as_deref().or(report.truncated.as_deref()).unwrap_or_default();
+            format!("Seed {seed}: {} not decided. {reason}", report.undecided)
         }
-        Fate::Untested => {
+        SeedStatus::Untested => {
             format!("Seed {seed}: not put to the test: {}", report.untested.join("; "))
         }
-        Fate::Held | Fate::Ahead => format!("Seed {seed}: all holds"),
+        SeedStatus::Passed | SeedStatus::Pending => format!("Seed {seed}: all holds"),
     }
 }
 
@@ -137,11 +140,11 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
                         class="field"
                         type="number"
                         min="1"
-                        max=SEEDS_MAX.to_string()
+                        max=MAX_SEEDS.to_string()
                         prop:value=move || count.get().to_string()
                         on:input=move |event| {
                             if let Ok(number) = event_target_value(&event).parse::<u64>() {
-                                count.set(number.clamp(1, SEEDS_MAX));
+                                count.set(number.clamp(1, MAX_SEEDS));
                             }
                         }
                         on:change=move |event| {
@@ -173,33 +176,36 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
 
 fn summary(sweep: Sweep) -> String {
     sweep.seeds.with(|seeds| {
-        let count = |wanted: Fate| seeds.iter().filter(|seed| fate(seed) == wanted).count();
-        let mut words = format!(
+        let count =
+            |wanted: SeedStatus| seeds.iter().filter(|seed| outcome(seed) == wanted).count();
+        let mut text = format!(
             "{} of {} seeds, {} where something does not hold",
-            unit::grouped(seeds.len() as u64),
-            unit::grouped(sweep.total.get()),
-            unit::grouped(count(Fate::Failed) as u64),
+            unit::with_commas(seeds.len() as u64),
+            unit::with_commas(sweep.total.get()),
+            unit::with_commas(count(SeedStatus::Failed) as u64),
         );
-        let untested = count(Fate::Untested);
+        let untested = count(SeedStatus::Untested);
         if untested > 0 {
-            words.push_str(&format!(", {untested} that put some law to no test"));
+            text.push_str(&format!(", {untested} that put some law to no test"));
         }
-        let unknown = count(Fate::Unknown);
+        let unknown = count(SeedStatus::Unknown);
         if unknown > 0 {
-            words.push_str(&format!(", {unknown} not decided"));
-            let cut = |seed: &&SeedReport| seed.truncated.is_some() && fate(seed) == Fate::Unknown;
-            let cut = seeds.iter().filter(cut).count();
-            if cut > 0 {
-                words.push_str(&format!(" ({cut} cut before their end)"));
+            text.push_str(&format!(", {unknown} not decided"));
+            let truncated = |seed: &&SeedReport| {
+                seed.truncated.is_some() && outcome(seed) == SeedStatus::Unknown
+            };
+            let truncated = seeds.iter().filter(truncated).count();
+            if truncated > 0 {
+                text.push_str(&format!(" ({truncated} cut before their end)"));
             }
-            let first = seeds.iter().find(|seed| fate(seed) == Fate::Unknown);
-            if let Some(why) =
+            let first = seeds.iter().find(|seed| outcome(seed) == SeedStatus::Unknown);
+            if let Some(reason) =
                 first.and_then(|seed| seed.error.as_ref().or(seed.truncated.as_ref()))
             {
-                words.push_str(&format!(". {why}"));
+                text.push_str(&format!(". {reason}"));
             }
         }
-        words
+        text
     })
 }
 
@@ -209,26 +215,26 @@ fn SeedMap(sweep: Sweep) -> impl IntoView {
     let cells = Memo::new(move |_| {
         let total = usize::try_from(sweep.total.get()).unwrap_or_default();
         sweep.seeds.with(|seeds| {
-            let mut fates: Vec<Fate> = seeds.iter().map(fate).collect();
+            let mut outcomes: Vec<SeedStatus> = seeds.iter().map(outcome).collect();
             // Placeholders are limited to the size of the grid.
-            fates.resize(fates.len().max(total.min(CELLS_MAX)), Fate::Ahead);
-            let cells = drawn(&fates).into_iter();
-            cells.map(|at| (at, fates[at])).collect::<Vec<_>>()
+            outcomes.resize(outcomes.len().max(total.min(MAX_CELLS)), SeedStatus::Pending);
+            let cells = visible_indices(&outcomes).into_iter();
+            cells.map(|index| (index, outcomes[index])).collect::<Vec<_>>()
         })
     });
-    let one = move |(at, fate): (usize, Fate)| {
-        let (class, sign) = fate.looks();
-        let report = sweep.seeds.with_untracked(|seeds| seeds.get(at).cloned());
+    let cell_view = move |(index, outcome): (usize, SeedStatus)| {
+        let (class, sign) = outcome.class_and_symbol();
+        let report = sweep.seeds.with_untracked(|seeds| seeds.get(index).cloned());
         match report {
             None => {
                 Either::Left(view! { <li class=format!("seed {class}") aria-hidden="true"></li> })
             }
             Some(report) => {
-                let words = told(&report);
+                let text = describe_seed(&report);
                 Either::Right(view! {
                     <li class=format!("seed {class}")>
-                        <a role="link" tabindex=if at == 0 { "0" } else { "-1" } data-seed=report.seed.to_string()
-                            title=words.clone() aria-label=words>{sign}</a>
+                        <a role="link" tabindex=if index == 0 { "0" } else { "-1" } data-seed=report.seed.to_string()
+                            title=text.clone() aria-label=text>{sign}</a>
                     </li>
                 })
             }
@@ -238,8 +244,9 @@ fn SeedMap(sweep: Sweep) -> impl IntoView {
         let run = sweep.seeds.with(Vec::len);
         let hidden = run.saturating_sub(cells.with(Vec::len));
         (hidden > 0).then(|| {
-            let words = format!("{} more are counted and not drawn.", unit::grouped(hidden as u64));
-            view! { <p class="quiet" data-role="sweep-rest">{words}</p> }
+            let text =
+                format!("{} more are counted and not drawn.", unit::with_commas(hidden as u64));
+            view! { <p class="quiet" data-role="sweep-rest">{text}</p> }
         })
     };
     view! {
@@ -247,13 +254,13 @@ fn SeedMap(sweep: Sweep) -> impl IntoView {
             class="seeds"
             data-role="seeds"
             aria-label="Seeds"
-            on:focusin=move |event: web_sys::FocusEvent| lead(sweep, &event)
-            on:pointerover=move |event: web_sys::PointerEvent| lead(sweep, &event)
-            on:click=move |event: web_sys::MouseEvent| lead(sweep, &event)
-            on:keydown=move |event: web_sys::KeyboardEvent| walk(sweep, &event)
+            on:focusin=move |event: web_sys::FocusEvent| ensure_link(sweep, &event)
+            on:pointerover=move |event: web_sys::PointerEvent| ensure_link(sweep, &event)
+            on:click=move |event: web_sys::MouseEvent| ensure_link(sweep, &event)
+            on:keydown=move |event: web_sys::KeyboardEvent| move_focus(sweep, &event)
         >
             <For each=move || cells.get() key=|cell| (cell.0, cell.1 as u8) let:cell>
-                {one(cell)}
+                {cell_view(cell)}
             </For>
         </ul>
         {rest}
@@ -275,46 +282,46 @@ fn cell_of(event: &web_sys::Event) -> Option<Element> {
 }
 
 /// Sets a cell's link on first interaction: encoding a thousand scenarios up front is too slow.
-fn lead(sweep: Sweep, event: &web_sys::Event) {
+fn ensure_link(sweep: Sweep, event: &web_sys::Event) {
     let Some(cell) = cell_of(event).filter(|cell| !cell.has_attribute("href")) else { return };
     let seed = cell.get_attribute("data-seed").and_then(|seed| seed.parse().ok());
     if let Some(seed) = seed {
         let text = sweep.scenario_with(seed);
-        let _ = cell.set_attribute("href", &format!("#{}", link_of(&text)));
+        let _ = cell.set_attribute("href", &format!("#{}", encode_link(&text)));
     }
 }
 
 /// Arrow key navigation with a roving tabindex.
-fn walk(sweep: Sweep, event: &web_sys::KeyboardEvent) {
-    let Some(here) = cell_of(event) else { return };
-    let Ok(Some(map)) = here.closest(".seeds") else { return };
+fn move_focus(sweep: Sweep, event: &web_sys::KeyboardEvent) {
+    let Some(current) = cell_of(event) else { return };
+    let Ok(Some(map)) = current.closest(".seeds") else { return };
     let Ok(cells) = map.query_selector_all("[data-seed]") else { return };
     let cells: Vec<HtmlElement> =
-        (0..cells.length()).filter_map(|at| cells.get(at)?.dyn_into().ok()).collect();
-    let Some(at) = cells.iter().position(|cell| **cell == here) else { return };
+        (0..cells.length()).filter_map(|index| cells.get(index)?.dyn_into().ok()).collect();
+    let Some(index) = cells.iter().position(|cell| **cell == current) else { return };
     // The row length is the number of cells level with the first.
     let top = |cell: &HtmlElement| cell.get_bounding_client_rect().top();
     let first = cells.first().map_or(0.0, top);
     let row = cells.iter().take_while(|cell| (top(cell) - first).abs() < 2.0).count();
     let last = cells.len() - 1;
     let next = match event.key().as_str() {
-        "ArrowRight" => at + 1,
-        "ArrowLeft" => at.saturating_sub(1),
-        "ArrowDown" => at + row,
-        "ArrowUp" => at.checked_sub(row).unwrap_or(at),
+        "ArrowRight" => index + 1,
+        "ArrowLeft" => index.saturating_sub(1),
+        "ArrowDown" => index + row,
+        "ArrowUp" => index.checked_sub(row).unwrap_or(index),
         "Home" => 0,
         "End" => last,
         "Enter" => {
             // Let the browser follow the link without triggering the lab's shortcuts.
             event.stop_propagation();
-            return lead(sweep, event);
+            return ensure_link(sweep, event);
         }
         _ => return,
     };
     event.prevent_default();
     event.stop_propagation();
     if let Some(next) = cells.get(next.min(last)) {
-        let _ = here.set_attribute("tabindex", "-1");
+        let _ = current.set_attribute("tabindex", "-1");
         let _ = next.set_attribute("tabindex", "0");
         let _ = next.focus();
     }
@@ -325,8 +332,8 @@ fn walk(sweep: Sweep, event: &web_sys::KeyboardEvent) {
 fn Failures(sweep: Sweep) -> impl IntoView {
     let failing = Memo::new(move |_| {
         sweep.seeds.with(|seeds| {
-            let failing = seeds.iter().filter(|seed| fate(seed) == Fate::Failed);
-            failing.take(LISTED_MAX).cloned().collect::<Vec<_>>()
+            let failing = seeds.iter().filter(|seed| outcome(seed) == SeedStatus::Failed);
+            failing.take(MAX_LISTED_FAILURES).cloned().collect::<Vec<_>>()
         })
     });
     let counts = Memo::new(move |_| {
@@ -338,7 +345,7 @@ fn Failures(sweep: Sweep) -> impl IntoView {
         let words = report.failed.join("; ");
         view! {
             <li class="failing-seed">
-                <a href=format!("#{}", link_of(&text))>{format!("Seed {seed}")}</a>
+                <a href=format!("#{}", encode_link(&text))>{format!("Seed {seed}")}</a>
                 <span class="quiet">{words}</span>
                 <button type="button" class="button small" data-role="shrink-start" aria-label=format!("Shrink seed {seed}")
                     on:click=move |_| sweep.start_shrink(&report)>"Shrink"</button>
@@ -349,7 +356,7 @@ fn Failures(sweep: Sweep) -> impl IntoView {
         <Show when=move || counts.with(|counts| !counts.is_empty())>
             <ul class="tally" aria-label="What fails how often" data-role="sweep-tally">
                 {move || counts.get().into_iter().map(|(words, count)| view! {
-                    <li><code>{words}</code>{format!(" fails in {}", unit::grouped(count as u64))}</li>
+                    <li><code>{words}</code>{format!(" fails in {}", unit::with_commas(count as u64))}</li>
                 }).collect_view()}
             </ul>
             <ul class="failing" aria-label="Failing seeds">

@@ -3,13 +3,13 @@
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
-use shardlab_ui::player::fact::{Ground, Outcome, Time, Verdict};
-use shardlab_ui::player::{Chosen, Player};
+use shardlab_ui::player::fact::{Outcome, Time, Verdict, VerdictBasis};
+use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
 
 /// CSS class, symbol and label of an outcome.
 #[must_use]
-pub fn state(outcome: Outcome) -> (&'static str, &'static str, &'static str) {
+pub fn outcome_style(outcome: Outcome) -> (&'static str, &'static str, &'static str) {
     match outcome {
         Outcome::Untested => ("waiting", "–", "not put to the test"),
         Outcome::Undecided => ("waiting", "…", "not decided"),
@@ -22,17 +22,17 @@ pub fn state(outcome: Outcome) -> (&'static str, &'static str, &'static str) {
 
 /// Presents a verdict as undecided if it was reached at or after `hidden_from`.
 #[must_use]
-pub fn as_told(verdict: Verdict, untold: Option<Time>) -> Verdict {
-    match verdict.at.zip(untold).filter(|(at, untold)| at >= untold) {
+pub fn mask_unrevealed(verdict: Verdict, hidden_from: Option<Time>) -> Verdict {
+    match verdict.at.zip(hidden_from).filter(|(at, hidden_from)| at >= hidden_from) {
         None => verdict,
         Some(_) => Verdict {
             holds: None,
             measured: String::new(),
             reason: "It is decided later in the run.".to_owned(),
-            gloss: None,
+            short_reason: None,
             at: None,
             evidence: Vec::new(),
-            ground: Ground::Measured,
+            basis: VerdictBasis::Measured,
             ..verdict
         },
     }
@@ -41,74 +41,78 @@ pub fn as_told(verdict: Verdict, untold: Option<Time>) -> Verdict {
 /// A summary such as "2 of 3 hold".
 #[must_use]
 pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
-    let held = verdicts.iter().filter(|verdict| verdict.holds == Some(true)).count();
-    let open = verdicts.iter().any(|verdict| verdict.holds.is_none());
+    let passed = verdicts.iter().filter(|verdict| verdict.holds == Some(true)).count();
+    let has_undecided = verdicts.iter().any(|verdict| verdict.holds.is_none());
     let untested = verdicts.iter().filter(|verdict| verdict.is_untested()).count();
     match verdicts.len() {
         0 => String::new(),
-        all if untested > 0 && !open => {
-            format!("{held} of {all} hold, {untested} not put to the test")
+        all if untested > 0 && !has_undecided => {
+            format!("{passed} of {all} hold, {untested} not put to the test")
         }
-        all if open && truncated => format!("{held} of {all} hold, the run was cut"),
+        all if has_undecided && truncated => format!("{passed} of {all} hold, the run was cut"),
         _ if verdicts.iter().all(|verdict| verdict.holds.is_none()) => "not decided yet".to_owned(),
-        all if open => format!("{held} of {all} hold so far"),
-        all => format!("{held} of {all} hold"),
+        all if has_undecided => format!("{passed} of {all} hold so far"),
+        all => format!("{passed} of {all} hold"),
     }
 }
 
 /// Warns that lines with errors were not checked.
-fn told(mistakes: usize) -> Option<String> {
-    match mistakes {
+fn errors_notice(error_count: usize) -> Option<String> {
+    match error_count {
         0 => None,
         1 => Some(
             "One place of the text was not understood, so the verdicts leave it out.".to_owned(),
         ),
-        many => Some(format!(
-            "{many} places of the text were not understood, so the verdicts leave them out."
+        count => Some(format!(
+            "{count} places of the text were not understood, so the verdicts leave them out."
         )),
     }
 }
 
 #[component]
 pub fn Verdicts(player: Player) -> impl IntoView {
-    let verdicts = player.watch_slowly(|session| {
+    let verdicts = player.watch_run(|session| {
         let numbered = session.verdicts().into_iter().enumerate();
-        let all = numbered.map(|(number, verdict)| (verdict, untried(&session.untried(number))));
+        let all = numbered.map(|(number, verdict)| {
+            (verdict, untested_notice(&session.untested_conjuncts(number)))
+        });
         all.collect::<Vec<_>>()
     });
     let truncated =
-        player.watch_slowly(|session| session.truncated().map(|truncated| truncated.words()));
-    let mistakes = player.watch_text(|session| {
-        session.diagnostics().iter().filter(|diagnostic| !diagnostic.mild).count()
+        player.watch_run(|session| session.truncated().map(|truncated| truncated.message()));
+    let error_count = player.watch_text(|session| {
+        session.diagnostics().iter().filter(|diagnostic| !diagnostic.is_warning).count()
     });
-    let claim = player.watch_text(|session| session.scenario().claim());
-    let quiet = Memo::new(move |_| player.keeps_quiet());
-    let untold = player.untold();
+    let claim = player.watch_text(|session| session.scenario().suggested_expectation());
+    let all_hidden = Memo::new(move |_| player.hides_verdicts());
+    let hidden_from = player.next_hidden_verdict();
     // Verdicts stay revealed once the playhead has reached the end.
     Effect::new(move || {
-        if !player.revealed.get() && player.clock.get() >= player.read(|session| session.end().0) {
-            player.revealed.set(true);
+        if !player.verdicts_revealed.get()
+            && player.clock.get() >= player.read(|session| session.end().0)
+        {
+            player.verdicts_revealed.set(true);
         }
     });
     view! {
-        <Show when=move || (quiet.get() || untold.get().is_some()) && verdicts.with(|all| !all.is_empty())>
-            <Show when=move || quiet.get()><p class="quiet">"They come at the end of the story."</p></Show>
-            <div class="button-row"><Button label="Show them now" class="small" role_name="reveal" on_press=move |()| player.revealed.set(true) /></div>
+        <Show when=move || (all_hidden.get() || hidden_from.get().is_some()) && verdicts.with(|all| !all.is_empty())>
+            <Show when=move || all_hidden.get()><p class="quiet">"They come at the end of the story."</p></Show>
+            <div class="button-row"><Button label="Show them now" class="small" role_name="reveal" on_press=move |()| player.verdicts_revealed.set(true) /></div>
         </Show>
-        {move || told(mistakes.get()).map(|words| view! {
-            <p class="verdict-mistakes" data-role="verdict-mistakes">{words}</p>
+        {move || errors_notice(error_count.get()).map(|text| view! {
+            <p class="verdict-mistakes" data-role="verdict-mistakes">{text}</p>
         })}
-        {move || truncated.get().map(|words| view! {
-            <p class="verdict-mistakes" data-role="run-truncated">{words}</p>
+        {move || truncated.get().map(|text| view! {
+            <p class="verdict-mistakes" data-role="run-truncated">{text}</p>
         })}
         <ul class="verdicts" data-role="verdicts">
             {move || {
                 verdicts
                     .get()
                     .into_iter()
-                    .filter(|_| !quiet.get())
+                    .filter(|_| !all_hidden.get())
                     .map(|(verdict, untried)| view! {
-                        <VerdictRow player=player verdict=as_told(verdict, untold.get()) untried=untried />
+                        <VerdictRow player=player verdict=mask_unrevealed(verdict, hidden_from.get()) untried=untried />
                     })
                     .collect_view()
             }}
@@ -123,47 +127,49 @@ pub fn Verdicts(player: Player) -> impl IntoView {
 }
 
 /// Lists the parts of an invariant that the run never exercised.
-fn untried(parts: &[(&str, &str)]) -> Option<String> {
-    let parts: Vec<String> = parts.iter().map(|(law, why)| format!("{law} ({why})")).collect();
+fn untested_notice(parts: &[(&str, &str)]) -> Option<String> {
+    let parts: Vec<String> =
+        parts.iter().map(|(invariant, reason)| format!("{invariant} ({reason})")).collect();
     (!parts.is_empty()).then(|| format!("Not put to the test: {}.", parts.join(", ")))
 }
 
-const BESIDE_MAX: usize = 8;
+const MAX_INLINE_CHARS: usize = 8;
 
 #[component]
 fn VerdictRow(player: Player, verdict: Verdict, untried: Option<String>) -> impl IntoView {
-    let (class, sign, words) = state(verdict.outcome());
-    let held = verdict.holds == Some(true);
-    let said = if verdict.outcome() == Outcome::Caught { "verdict-caught" } else { "hidden-words" };
-    let proof = verdict.evidence.first().copied();
+    let (class, sign, text) = outcome_style(verdict.outcome());
+    let passed = verdict.holds == Some(true);
+    let label_class =
+        if verdict.outcome() == Outcome::Caught { "verdict-caught" } else { "hidden-words" };
+    let evidence = verdict.evidence.first().copied();
     let at = verdict.at.map(|at| at.0);
-    let go = move |_| {
+    let jump_to = move |_| {
         player.pause();
         if let Some(at) = at {
             player.seek(at);
         }
-        if let Some(seq) = proof {
-            player.chosen.set(vec![Chosen::Event(seq)]);
+        if let Some(seq) = evidence {
+            player.selection.set(vec![SelectedItem::Event(seq)]);
         }
     };
     // A long value gets its own line and is not repeated in the reason.
-    let long = verdict.measured.chars().count() > BESIDE_MAX;
-    let reason = verdict.gloss.filter(|_| long).unwrap_or(verdict.reason);
+    let long = verdict.measured.chars().count() > MAX_INLINE_CHARS;
+    let reason = verdict.short_reason.filter(|_| long).unwrap_or(verdict.reason);
     view! {
         <li class=format!("verdict {class}{}", if long { " long" } else { "" }) data-verdict=class>
             <span class="verdict-sign" aria-hidden="true">{sign}</span>
             <div class="verdict-words">
-                <p class="verdict-text"><code>{verdict.text}</code><span class=said>{format!(" {words}")}</span></p>
+                <p class="verdict-text"><code>{verdict.text}</code><span class=label_class>{format!(" {text}")}</span></p>
                 {long.then(|| view! { <p class="verdict-measured">{verdict.measured.clone()}</p> })}
                 <p class="quiet">{reason}</p>
-                {held.then_some(untried).flatten().map(|words| view! { <p class="quiet">{words}</p> })}
-                {(at.is_some() || proof.is_some())
+                {passed.then_some(untried).flatten().map(|text| view! { <p class="quiet">{text}</p> })}
+                {(at.is_some() || evidence.is_some())
                     .then(|| {
                         view! {
-                            <button type="button" class="link" on:click=go>
-                                {match (at, proof) {
-                                    (Some(at), Some(_)) => format!("Why? Decided at {}", unit::moment(at)),
-                                    (Some(at), None) => format!("Decided at {}", unit::moment(at)),
+                            <button type="button" class="link" on:click=jump_to>
+                                {match (at, evidence) {
+                                    (Some(at), Some(_)) => format!("Why? Decided at {}", unit::timestamp(at)),
+                                    (Some(at), None) => format!("Decided at {}", unit::timestamp(at)),
                                     _ => "Why?".to_owned(),
                                 }}
                             </button>

@@ -1,99 +1,102 @@
 //! Recent transfers, and a per-shard lock timeline for the selected one.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::fact::BankFact;
-use shardlab_lab_commit::show::{LaneFact, State, TransferFact};
+use shardlab_lab_commit::fact::BankView;
+use shardlab_lab_commit::timeline::{ParticipantLane, TransferStatus, TransferView};
 use shardlab_layout::unit;
-use shardlab_ui::player::fact::Span;
-use shardlab_ui::views::word::short_name;
+use shardlab_ui::player::fact::Duration;
+use shardlab_ui::views::display::short_name;
 
-const LISTED: usize = 5;
+const MAX_LISTED: usize = 5;
 
 /// Lists recent transfers. The selection defaults to one in doubt, else the newest committed one.
 #[component]
-pub(crate) fn Transfers(bank: Memo<Option<BankFact>>) -> impl IntoView {
+pub(crate) fn Transfers(bank: Memo<Option<BankView>>) -> impl IntoView {
     let chosen = RwSignal::new(None::<String>);
-    let all = Memo::new(move |_| {
+    let transfers = Memo::new(move |_| {
         bank.read().as_ref().map(|bank| bank.transfers.clone()).unwrap_or_default()
     });
-    let at = move || {
+    let selected_index = move || {
         let chosen = chosen.get();
-        all.with(|all| {
-            let by_name = all.iter().position(|it| Some(&it.name) == chosen.as_ref());
-            let doubted = || all.iter().position(|it| it.lanes.iter().any(|lane| lane.doubted));
-            let ended = || all.iter().position(|it| it.state == State::Committed);
-            by_name.or_else(doubted).or_else(ended).unwrap_or(0)
+        transfers.with(|transfers| {
+            let by_name = transfers.iter().position(|it| Some(&it.name) == chosen.as_ref());
+            let in_doubt =
+                || transfers.iter().position(|it| it.lanes.iter().any(|lane| lane.was_in_doubt));
+            let ended = || transfers.iter().position(|it| it.state == TransferStatus::Committed);
+            by_name.or_else(in_doubt).or_else(ended).unwrap_or(0)
         })
     };
     view! {
         <ol class="sql-list" reversed=true aria-label="Transfers, the newest first" data-role="transfers-list">
             {move || {
-                let at = at();
-                all.with(|all| {
-                    let shown = all.iter().enumerate();
-                    let shown = shown.filter(|(place, _)| *place < LISTED || *place == at);
-                    shown.map(|(place, it)| line(chosen, it, place == at)).collect_view()
+                let selected_index = selected_index();
+                transfers.with(|transfers| {
+                    let shown = transfers.iter().enumerate();
+                    let shown = shown.filter(|(index, _)| *index < MAX_LISTED || *index == selected_index);
+                    shown.map(|(index, it)| transfer_item(chosen, it, index == selected_index)).collect_view()
                 })
             }}
         </ol>
         {move || {
-            let at = at();
-            all.with(|all| all.get(at).map(one))
+            let selected_index = selected_index();
+            transfers.with(|transfers| transfers.get(selected_index).map(transfer_details))
         }}
     }
 }
 
-fn class(state: State) -> &'static str {
+fn state_class(state: TransferStatus) -> &'static str {
     match state {
-        State::Committed => "good",
-        State::Open => "quiet",
-        State::Aborted => "waiting",
-        State::Unknown => "fault",
+        TransferStatus::Committed => "good",
+        TransferStatus::InFlight => "quiet",
+        TransferStatus::Aborted => "waiting",
+        TransferStatus::Unknown => "fault",
     }
 }
 
-fn line(
+fn transfer_item(
     chosen: RwSignal<Option<String>>,
-    fact: &TransferFact,
+    transfer: &TransferView,
     is_shown: bool,
 ) -> impl IntoView + use<> {
-    let name = fact.name.clone();
+    let name = transfer.name.clone();
     let choose = move |_| chosen.set(Some(name.clone()));
     view! {
         <li>
             <button type="button" class="link" aria-pressed=is_shown.to_string() on:click=choose>
-                <b>{fact.name.clone()}</b><code>{fact.what.clone()}</code><span class=class(fact.state)>{fact.said.clone()}</span>
+                <b>{transfer.name.clone()}</b><code>{transfer.description.clone()}</code><span class=state_class(transfer.state)>{transfer.summary.clone()}</span>
             </button>
         </li>
     }
 }
 
 /// One transfer: a lane for each shard, all on the same scale.
-fn one(fact: &TransferFact) -> impl IntoView + use<> {
-    let decided = fact.decided.map(|at| format!("; decided after {}", unit::time(at.0 as f64)));
-    let words = format!("{}: {}{}", fact.name, fact.said, decided.unwrap_or_default());
-    let lanes = fact.lanes.iter().map(|it| lane(it, fact));
+fn transfer_details(transfer: &TransferView) -> impl IntoView + use<> {
+    let decided = transfer.decided.map(|at| format!("; decided after {}", unit::time(at.0 as f64)));
+    let text = format!("{}: {}{}", transfer.name, transfer.summary, decided.unwrap_or_default());
+    let lanes = transfer.lanes.iter().map(|it| lane(it, transfer));
     view! {
-        <p class="quiet" data-role="transfer-said">{words}</p>
+        <p class="quiet" data-role="transfer-said">{text}</p>
         <ul class="bank-lanes" aria-label="Shards of the transfer" data-role="transfer-lanes">{lanes.collect_view()}</ul>
     }
 }
 
-fn lane(fact: &LaneFact, of: &TransferFact) -> impl IntoView + use<> {
-    let part = |at: Span| at.0 as f64 * 100.0 / of.took.0.max(1) as f64;
-    let bar = fact.locked.map(|(from, until)| {
-        let (left, right) = (part(from), part(until));
+fn lane(shard: &ParticipantLane, transfer: &TransferView) -> impl IntoView + use<> {
+    let percent = |at: Duration| at.0 as f64 * 100.0 / transfer.duration.0.max(1) as f64;
+    let bar = shard.locked.map(|(from, until)| {
+        let (left, right) = (percent(from), percent(until));
         let width = (right - left).max(0.5);
-        view! { <i class:doubt=fact.doubted style:left=format!("{left:.1}%") style:width=format!("{width:.1}%")></i> }
+        view! { <i class:doubt=shard.was_in_doubt style:left=format!("{left:.1}%") style:width=format!("{width:.1}%")></i> }
     });
-    let mark = |at: Option<Span>, class: &'static str| {
-        at.map(|at| view! { <i class=class style:left=format!("{:.1}%", part(at).min(99.0))></i> })
+    let mark = |at: Option<Duration>, class: &'static str| {
+        at.map(
+            |at| view! { <i class=class style:left=format!("{:.1}%", percent(at).min(99.0))></i> },
+        )
     };
     view! {
         <li>
-            <b>{short_name(&fact.name).to_owned()}</b>
-            <span class="track">{bar}{mark(of.decided, "decided")}{mark(fact.done, "done")}</span>
-            <span>{fact.said.clone()}</span>
+            <b>{short_name(&shard.name).to_owned()}</b>
+            <span class="track">{bar}{mark(transfer.decided, "decided")}{mark(shard.applied_at, "done")}</span>
+            <span>{shard.summary.clone()}</span>
         </li>
     }
 }

@@ -1,41 +1,41 @@
 //! Views of the atomic commit lab: accounts, locks and recent transfers.
 
+mod comparison;
 pub mod lanes;
 pub mod results;
-mod yardstick;
 
 use leptos::prelude::*;
-use shardlab_lab_commit::fact::{AccountFact, BankFact, NodeFact, ShardFact};
+use shardlab_lab_commit::fact::{AccountView, BankNodeView, BankShardView, BankView};
 use shardlab_lab_commit::{Process, view_model};
 use shardlab_layout::unit;
-use shardlab_ui::lab::Bench;
-use shardlab_ui::player::fact::{Form, Session};
-use shardlab_ui::player::{Chosen, Player};
-use shardlab_ui::views::word::short_name;
+use shardlab_ui::lab::LabUi;
+use shardlab_ui::player::fact::{MessageClass, Session};
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::views::display::short_name;
 
-pub const BENCH: Bench = Bench {
-    parties: Session::of::<Process>,
+pub const UI: LabUi = LabUi {
+    clusters: Session::clusters_of::<Process>,
     sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
     legend: &LEGEND,
     charts: |player| view! { <results::Charts player /> }.into_any(),
-    courses: &["latency", "throughput", "failed"],
-    until: &["in-doubt", "prepared", "decided", "applied", "undone", "audited"],
-    runs_on: true,
-    yardstick: Some(&yardstick::TRANSFERS),
-    first: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
-    ..Bench::PLAIN
+    time_series: &["latency", "throughput", "failed"],
+    run_until_suggestions: &["in-doubt", "prepared", "decided", "applied", "undone", "audited"],
+    has_live_metrics: true,
+    comparison: Some(&comparison::TRANSFERS),
+    starter_line: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
+    ..LabUi::DEFAULT
 };
 
-const LEGEND: [(Form, &str); 5] = [
-    (Form::Ask, "request"),
-    (Form::Data, "a shard's part"),
-    (Form::Yes, "yes"),
-    (Form::No, "no, or abort"),
-    (Form::Rule, "commit"),
+const LEGEND: [(MessageClass, &str); 5] = [
+    (MessageClass::Request, "request"),
+    (MessageClass::Data, "a shard's part"),
+    (MessageClass::Accept, "yes"),
+    (MessageClass::Reject, "no, or abort"),
+    (MessageClass::Control, "commit"),
 ];
 
 /// A shard with more accounts shows only their count and the locked ones.
-const SHOWN: usize = 24;
+const MAX_ACCOUNT_TILES: usize = 24;
 
 #[component]
 fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
@@ -48,33 +48,36 @@ fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
     }
 }
 
-fn overview(player: Player, fact: &BankFact, small: bool) -> impl IntoView + use<> {
-    let title = match fact.name.as_str() {
-        "" => fact.protocol.to_owned(),
-        name if name == fact.protocol => name.to_owned(),
-        name => format!("{name}: {}", fact.protocol),
+fn overview(player: Player, bank: &BankView, small: bool) -> impl IntoView + use<> {
+    let title = match bank.name.as_str() {
+        "" => bank.protocol.to_owned(),
+        name if name == bank.protocol => name.to_owned(),
+        name => format!("{name}: {}", bank.protocol),
     };
-    let title = fact.clock.iter().fold(title, |title, clock| format!("{title}, {clock}"));
-    let accounts = || fact.shards.iter().flat_map(|shard| &shard.accounts);
+    let title = bank.clock.iter().fold(title, |title, clock| format!("{title}, {clock}"));
+    let accounts = || bank.shards.iter().flat_map(|shard| &shard.accounts);
     let class = match () {
-        () if accounts().any(|account| account.in_doubt) || fact.seen != fact.total => "fault",
-        () if fact.deadlock.is_some() || fact.stock.is_some_and(|(left, _)| left < 0) => "fault",
-        () if accounts().any(|account| account.held.is_some()) => "waiting",
+        () if accounts().any(|account| account.in_doubt) || bank.observed_total != bank.total => {
+            "fault"
+        }
+        () if bank.deadlock.is_some() || bank.stock.is_some_and(|(left, _)| left < 0) => "fault",
+        () if accounts().any(|account| account.locked_for.is_some()) => "waiting",
         () => "good",
     };
     // Single nodes share a row; a group has its own.
-    let in_row = if fact.others.iter().any(|group| group.len() > 1) { 1 } else { 2 };
-    let others = fact.others.chunks(in_row).map(|row| {
-        view! { <li>{row.iter().flatten().map(|it| node(player, it)).collect_view()}</li> }
+    let groups_per_row =
+        if bank.control_groups.iter().any(|group| group.len() > 1) { 1 } else { 2 };
+    let others = bank.control_groups.chunks(groups_per_row).map(|row| {
+        view! { <li>{row.iter().flatten().map(|it| node_button(player, it)).collect_view()}</li> }
     });
-    let audit = fact.audited().map(|(said, is_right)| {
+    let audit = bank.audit_summary().map(|(label, is_right)| {
         let class = if is_right { "quiet" } else { "state fault" };
-        view! { <p class=class data-role="audit">{said}</p> }
+        view! { <p class=class data-role="audit">{label}</p> }
     });
-    let shards = fact.shards.iter().map(|it| shard(player, it, small));
+    let shards = bank.shards.iter().map(|it| shard_row(player, it, small));
     view! {
         <h3>{title}</h3>
-        <p class=format!("state {class}") data-role="transfers-state">{fact.said()}</p>
+        <p class=format!("state {class}") data-role="transfers-state">{bank.summary()}</p>
         <ul class="bank" aria-label="Nodes with their accounts">
             {others.collect_view()}
             {shards.collect_view()}
@@ -83,65 +86,70 @@ fn overview(player: Player, fact: &BankFact, small: bool) -> impl IntoView + use
     }
 }
 
-fn node(player: Player, fact: &NodeFact) -> impl IntoView + use<> {
-    let (name, is_on) = (fact.name.as_str(), fact.is_on);
+fn node_button(player: Player, node: &BankNodeView) -> impl IntoView + use<> {
+    let (name, is_on) = (node.name.as_str(), node.is_up);
     // The heading already shows the cluster name.
     let short = short_name(name).to_owned();
     let chosen = name.to_owned();
     let choose = move |event: web_sys::MouseEvent| {
         event.stop_propagation();
-        player.choose(Chosen::Node(chosen.clone()), false);
+        player.select(SelectedItem::Node(chosen.clone()), false);
     };
     view! {
         <button type="button" class="machine" class:off=!is_on data-role="bank-node" data-node=name.to_owned() on:click=choose>
             <b>{short}</b>{(!is_on).then(|| view! { <small>"off"</small> })}
-            {fact.leads.then(|| view! { <small class="leads">"leads"</small> })}
+            {node.is_leader.then(|| view! { <small class="leads">"leads"</small> })}
         </button>
     }
 }
 
-fn shard(player: Player, fact: &ShardFact, small: bool) -> impl IntoView + use<> {
-    let many = fact.accounts.len() > SHOWN || small;
-    let tiles = fact.accounts.iter().filter(|account| !many || account.held.is_some()).take(SHOWN);
-    let rest = many.then(|| {
-        let words = format!("{} accounts", fact.accounts.len());
-        view! { <small>{words}</small> }
+fn shard_row(player: Player, shard: &BankShardView, small: bool) -> impl IntoView + use<> {
+    let collapsed = shard.accounts.len() > MAX_ACCOUNT_TILES || small;
+    let tiles = shard
+        .accounts
+        .iter()
+        .filter(|account| !collapsed || account.locked_for.is_some())
+        .take(MAX_ACCOUNT_TILES);
+    let rest = collapsed.then(|| {
+        let text = format!("{} accounts", shard.accounts.len());
+        view! { <small>{text}</small> }
     });
-    let queued = (fact.queued > 0).then(|| {
-        let words = format!("{} in line", fact.queued);
-        view! { <small>{words}</small> }
+    let queued = (shard.queued > 0).then(|| {
+        let text = format!("{} in line", shard.queued);
+        view! { <small>{text}</small> }
     });
     // An operator can force a heuristic decision on an in-doubt shard, which may break atomicity.
-    let is_in_doubt = !small && fact.accounts.iter().any(|it| it.in_doubt);
-    let runs = fact.nodes.iter().find(|it| it.leads || it.is_on && fact.nodes.len() == 1);
-    let ends = runs.filter(|_| is_in_doubt).into_iter().flat_map(|node| {
-        ["commit", "abort"].map(|end| {
-            let order = format!("resolve {} {end}", node.name);
-            let said = format!("Force {end} on {}", node.name);
-            view! { <button type="button" class="button small" data-role="resolve" aria-label=said on:click=move |_| player.act(&order)>{format!("Force {end}")}</button> }
+    let is_in_doubt = !small && shard.accounts.iter().any(|it| it.in_doubt);
+    let active_node =
+        shard.nodes.iter().find(|it| it.is_leader || it.is_up && shard.nodes.len() == 1);
+    let resolve_buttons = active_node.filter(|_| is_in_doubt).into_iter().flat_map(|node| {
+        ["commit", "abort"].map(|decision| {
+            let command = format!("resolve {} {decision}", node.name);
+            let label = format!("Force {decision} on {}", node.name);
+            view! { <button type="button" class="button small" data-role="resolve" aria-label=label on:click=move |_| player.inject(&command)>{format!("Force {decision}")}</button> }
         })
     });
     view! {
         <li>
-            {fact.nodes.iter().map(|it| node(player, it)).collect_view()}
-            <span class="tiles">{rest}{tiles.map(tile).collect_view()}{queued}{ends.collect_view()}</span>
+            {shard.nodes.iter().map(|it| node_button(player, it)).collect_view()}
+            <span class="tiles">{rest}{tiles.map(account_tile).collect_view()}{queued}{resolve_buttons.collect_view()}</span>
         </li>
     }
 }
 
-fn tile(fact: &AccountFact) -> impl IntoView + use<> {
-    let held = fact.held.map(|held| unit::time(held.0 as f64));
-    let (class, said) = match (&held, fact.in_doubt) {
-        (Some(held), true) => ("tile doubt", format!("in doubt, locked for {held}")),
-        (Some(held), false) => ("tile awaited", format!("locked for {held}")),
+fn account_tile(account: &AccountView) -> impl IntoView + use<> {
+    let locked_for = account.locked_for.map(|locked_for| unit::time(locked_for.0 as f64));
+    let (class, label) = match (&locked_for, account.in_doubt) {
+        (Some(locked_for), true) => ("tile doubt", format!("in doubt, locked for {locked_for}")),
+        (Some(locked_for), false) => ("tile awaited", format!("locked for {locked_for}")),
         (None, _) => ("tile", String::new()),
     };
-    let title = format!("Account {}: {} {said}", fact.number, fact.balance);
+    let title = format!("Account {}: {} {label}", account.number, account.balance);
     view! {
         <span class=class data-role="account" title=title>
-            <small>{fact.number.to_string()}</small>
-            <b>{fact.balance.to_string()}</b>
-            {(!said.is_empty()).then(|| view! { <small>{said}</small> })}
+            <small>{account.number.to_string()}</small>
+            <b>{account.balance.to_string()}</b>
+            {(!label.is_empty()).then(|| view! { <small>{label}</small> })}
         </span>
     }
 }

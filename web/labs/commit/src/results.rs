@@ -1,9 +1,9 @@
 //! Results: the bank's imbalance over time, and commit costs compared with published numbers.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::price::{Price, SPANNER};
+use shardlab_lab_commit::cost::{SPANNER_LATENCIES, TransferCost};
 use shardlab_lab_commit::view_model::{self, Imbalance};
-use shardlab_layout::chart::{Line, Measure, Plot};
+use shardlab_layout::chart::{AxisSpec, Plot, PlotSeries};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::{Chart, Tables};
@@ -13,7 +13,7 @@ fn imbalance_plot(banks: &[Imbalance]) -> Plot {
         let point = |(bucket, peak): (usize, &u64)| {
             (bucket as f64 * bank.interval.0 as f64, Some(*peak as f64))
         };
-        Line {
+        PlotSeries {
             name: bank.name.clone(),
             color,
             points: bank.peaks.iter().enumerate().map(point).collect(),
@@ -21,8 +21,8 @@ fn imbalance_plot(banks: &[Imbalance]) -> Plot {
     });
     Plot {
         title: "How far the bank's total is off for a reader".to_owned(),
-        across: Measure { title: "time", unit: "us", log: false },
-        up: Measure { title: "money", unit: "", log: false },
+        x_axis: AxisSpec { title: "time", unit: "us", log: false },
+        y_axis: AxisSpec { title: "money", unit: "", log: false },
         lines: lines.collect(),
         ..Plot::default()
     }
@@ -51,9 +51,9 @@ fn format_range((min, max): (u32, u32)) -> String {
     if min == max { min.to_string() } else { format!("{min} to {max}") }
 }
 
-fn cost_row(cost: &Price) -> [String; 4] {
+fn cost_row(cost: &TransferCost) -> [String; 4] {
     let cell = |index: usize| {
-        let measured = cost.counts[index].shown();
+        let measured = cost.counts[index].format();
         match cost.formulas.map(|formulas| formulas[index]) {
             Some((formula, value)) => format!("{measured} ({formula} = {value})"),
             None => measured,
@@ -62,22 +62,23 @@ fn cost_row(cost: &Price) -> [String; 4] {
     [cost.name.clone(), format_range(cost.shards), cell(0), cell(1)]
 }
 
-fn latency_rows(costs: &[Price]) -> Vec<[String; 4]> {
+fn latency_rows(costs: &[TransferCost]) -> Vec<[String; 4]> {
     let row = |name: &str, shards: (u32, u32), [mean, p99]: [u64; 2]| {
         [name.to_owned(), format_range(shards), unit::time(mean as f64), unit::time(p99 as f64)]
     };
     let measured =
-        costs.iter().map(|cost| row(&cost.name, cost.shards, cost.times.map(|time| time.0)));
-    let published =
-        SPANNER.iter().map(|(shards, times)| row("Spanner's paper", (*shards, *shards), *times));
+        costs.iter().map(|cost| row(&cost.name, cost.shards, cost.latencies.map(|time| time.0)));
+    let published = SPANNER_LATENCIES
+        .iter()
+        .map(|(shards, times)| row("Spanner's paper", (*shards, *shards), *times));
     measured.chain(published).collect()
 }
 
 /// The imbalance chart and the cost tables, shown once a transfer has committed.
 #[component]
 pub(crate) fn Charts(player: Player) -> impl IntoView {
-    let costs = player.watch_slowly(view_model::transfer_costs);
-    let imbalances = player.watch_slowly(view_model::imbalances);
+    let costs = player.watch_run(view_model::transfer_costs);
+    let imbalances = player.watch_run(view_model::imbalances);
     let plot = Memo::new(move |_| imbalance_plot(&imbalances.read()));
     let counts = Signal::derive(move || costs.read().iter().map(cost_row).collect());
     let latencies = Signal::derive(move || latency_rows(&costs.read()));

@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 
-use shardlab_lab_placement::screen::{COLUMNS, all_strategies};
+use shardlab_lab_placement::views::{COLUMNS, all_strategies};
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::{Edit, csv};
@@ -12,7 +12,7 @@ use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
 use shardlab_worker::{Attachments, Worker};
 
 /// Heading and tooltip of the column measured in wall-clock time.
-const LOOKUP: (&str, &str) =
+const LOOKUP_COLUMN: (&str, &str) =
     ("lookup", "time to find a key's node, measured here with this browser's clock");
 
 #[derive(Clone, Copy)]
@@ -65,14 +65,14 @@ impl Comparison {
     }
 
     fn sorted(self) -> Vec<Row> {
-        let (column, down) = self.sort.get();
+        let (column, descending) = self.sort.get();
         let mut rows = self.rows.get();
         if column != usize::MAX {
-            rows.sort_by(|one, other| {
-                let (one, other) = if down { (other, one) } else { (one, other) };
-                match (one.values.get(column), other.values.get(column)) {
-                    (Some(one), Some(other)) => one.total_cmp(other),
-                    _ => one.name.cmp(&other.name),
+            rows.sort_by(|a, b| {
+                let (a, b) = if descending { (b, a) } else { (a, b) };
+                match (a.values.get(column), b.values.get(column)) {
+                    (Some(a), Some(b)) => a.total_cmp(b),
+                    _ => a.name.cmp(&b.name),
                 }
             });
         }
@@ -93,7 +93,7 @@ impl Comparison {
 }
 
 fn headings() -> Vec<(&'static str, &'static str)> {
-    COLUMNS.into_iter().chain([LOOKUP]).collect()
+    COLUMNS.into_iter().chain([LOOKUP_COLUMN]).collect()
 }
 
 fn csv(lines: &[Vec<String>]) -> String {
@@ -133,10 +133,10 @@ pub fn Compare(player: Player) -> impl IntoView {
                     // Use the initial node count; later joins and leaves are already in the
                     // scenario.
                     let nodes = player.read(|session| {
-                        let placed = session.scenario().stores().filter(|spec| spec.kind.lab().is_surveyed);
-                        placed.map(|spec| spec.kind.capabilities().nodes(&spec.head) as usize).max()
+                        let placed = session.scenario().stores().filter(|spec| spec.kind.lab().is_precomputed);
+                        placed.map(|spec| spec.kind.capabilities().nodes(&spec.common) as usize).max()
                     });
-                    player.rewrite(&Edit::Parties("place", all_strategies(nodes.unwrap_or(10))));
+                    player.rewrite(&Edit::Clusters("place", all_strategies(nodes.unwrap_or(10))));
                 } />
             </div>
             <Show when=move || table.worker.is_running()>
@@ -167,8 +167,8 @@ pub fn Compare(player: Player) -> impl IntoView {
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Comparison of strategies">
                         <table class="metrics compare-table">
                             <thead><tr>
-                                {head(table, usize::MAX - 1, "placement", "its name in the text and its strategy")}
-                                {headings().into_iter().enumerate().map(|(at, (name, meaning))| head(table, at, name, meaning)).collect_view()}
+                                {sortable_header(table, usize::MAX - 1, "placement", "its name in the text and its strategy")}
+                                {headings().into_iter().enumerate().map(|(at, (name, description))| sortable_header(table, at, name, description)).collect_view()}
                             </tr></thead>
                             <tbody>
                                 {move || table.sorted().into_iter().map(row).collect_view()}
@@ -178,28 +178,28 @@ pub fn Compare(player: Player) -> impl IntoView {
                 </Tables>
                 <div class="button-row">
                     <Button label="Export CSV" class="small" role_name="compare-csv"
-                        on_press=move |()| export::file("strategies.csv", "text/csv", &csv(&table.lines())) />
+                        on_press=move |()| export::download_text("strategies.csv", "text/csv", &csv(&table.lines())) />
                     <Button label="Export Markdown" class="small" role_name="compare-markdown"
-                        on_press=move |()| export::file("strategies.md", "text/markdown", &markdown(&table.lines())) />
+                        on_press=move |()| export::download_text("strategies.md", "text/markdown", &markdown(&table.lines())) />
                 </div>
             </Show>
         </div>
     }
 }
 
-fn head(
+fn sortable_header(
     table: Comparison,
     column: usize,
     name: &'static str,
-    meaning: &'static str,
+    description: &'static str,
 ) -> impl IntoView {
     let order = move || {
-        let (by, down) = table.sort.get();
-        (by == column).then_some(if down { "descending" } else { "ascending" })
+        let (by, descending) = table.sort.get();
+        (by == column).then_some(if descending { "descending" } else { "ascending" })
     };
     view! {
         <th scope="col" aria-sort=order>
-            <button type="button" title=meaning data-role="compare-sort" on:click=move |_| {
+            <button type="button" title=description data-role="compare-sort" on:click=move |_| {
                 table.sort.update(|sort| *sort = (column, sort.0 == column && !sort.1));
             }>{name}{move || match order() { Some("descending") => " ↓", Some(_) => " ↑", None => "" }}</button>
         </th>
@@ -222,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_is_taken_along() {
+    fn exports_csv_and_markdown() {
         let lines =
             [vec!["name".to_owned(), "moved".to_owned()], vec!["a".to_owned(), "9 %".to_owned()]];
         assert_eq!(csv(&lines), "\"name\",\"moved\"\n\"a\",\"9 %\"\n");

@@ -3,15 +3,15 @@
 use leptos::prelude::*;
 
 use shardlab_lab_placement::view_model;
-use shardlab_layout::matrix::Matrix;
+use shardlab_layout::matrix::TransferMatrix;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::matrix::{self, matrices};
 
 /// A titled matrix for each placement that has moved keys.
-fn to_matrices(moves: Memo<Vec<view_model::Moves>>) -> Memo<Vec<(String, Matrix)>> {
-    let to_matrix = |moves: &view_model::Moves| {
+fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<(String, TransferMatrix)>> {
+    let to_matrix = |moves: &view_model::KeyMovement| {
         let order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
-        matrix::of(&moves.label, &moves.pairs, &order)
+        matrix::titled_matrix(&moves.label, &moves.pairs, &order)
     };
     Memo::new(move |_| moves.read().iter().filter_map(to_matrix).collect())
 }
@@ -19,14 +19,14 @@ fn to_matrices(moves: Memo<Vec<view_model::Moves>>) -> Memo<Vec<(String, Matrix)
 /// The matrices at the end of the run, shown among the results.
 #[component]
 pub fn FinalMoves(player: Player) -> impl IntoView {
-    matrices(to_matrices(player.watch_slowly(view_model::final_moves)))
+    matrices(to_matrices(player.watch_run(view_model::final_moves)))
 }
 
 /// The matrices at the current time.
 #[component]
 pub fn Moves(player: Player) -> impl IntoView {
     // Moves change only when a placement does, which is far less often than the revision.
-    let surveys = super::surveys(player);
+    let surveys = super::placements(player);
     let all =
         to_matrices(player.watch_text(move |session| surveys.with(|_| view_model::moves(session))));
     view! {

@@ -2,27 +2,27 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::SurveyFact;
+use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::{ring, unit};
-use shardlab_ui::cluster::pointer;
-use shardlab_ui::player::Chosen;
-use shardlab_ui::widgets::keys::walk;
+use shardlab_ui::cluster::pointer_position;
+use shardlab_ui::player::SelectedItem;
+use shardlab_ui::widgets::keys::navigate;
 use web_sys::{KeyboardEvent, MouseEvent};
 
-use crate::picture::{self, boxes, by_hue};
-use crate::plan::{Plan, hue};
-use crate::{Desk, Layout, full_name, redraw, select};
+use crate::diagram::{self, paths_by_hue, rects_path};
+use crate::geometry::{Geometry, hue};
+use crate::{PlacementLayout, StageState, full_name, redraw, select};
 
 #[component]
-pub fn Nodes(desk: Desk, layout: Memo<Option<Layout>>) -> impl IntoView {
-    let crowded = select(layout, move |fact, _| desk.is_crowded(fact));
+pub fn Nodes(desk: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
+    let crowded = select(layout, move |placement, _| desk.is_crowded(placement));
     let count = select(layout, |_, plan| if plan.zoom > 1.0 { 0 } else { plan.marks.len() });
     let marks = Memo::new(move |_| if crowded.get() { 0 } else { count.get() });
-    let static_crowd = move || view! { <g class="survey-crowd">{redraw(layout, crowd_bars)}</g> };
+    let static_bars = move || view! { <g class="survey-crowd">{redraw(layout, merged_bars)}</g> };
     view! {
         <Show when=move || crowded.get()>
-            <Show when=move || !desk.small && count.get() != 0 fallback=static_crowd>
-                <Crowd desk=desk layout=layout />
+            <Show when=move || !desk.small && count.get() != 0 fallback=static_bars>
+                <MergedNodes desk=desk layout=layout />
             </Show>
         </Show>
         <For each=move || 0..marks.get() key=|index| *index let:index>
@@ -42,47 +42,54 @@ struct Mark {
 }
 
 impl Mark {
-    fn new(fact: &SurveyFact, plan: &Plan, index: usize) -> Option<Self> {
-        let (node, frame) = (fact.nodes.get(index)?, plan.marks.get(index)?);
-        let keys = unit::grouped(u64::from(node.keys));
+    fn new(placement: &AnalysisView, plan: &Geometry, index: usize) -> Option<Self> {
+        let (node, frame) = (placement.nodes.get(index)?, plan.marks.get(index)?);
+        let keys = unit::with_commas(u64::from(node.keys));
         let share = unit::percent(f64::from(node.share) / 1e6);
         Some(Self {
             name: node.name.clone(),
-            full_name: full_name(fact, &node.name),
+            full_name: full_name(placement, &node.name),
             hue: hue(node.node),
             summary: format!("{keys} keys, {share} of all places"),
-            highlighted: frame.width > 14.0 && fact.pairs.iter().any(|pair| pair.1 == node.name),
+            highlighted: frame.width > 14.0
+                && placement.moves.iter().any(|pair| pair.1 == node.name),
         })
     }
 
-    fn selection(&self) -> Chosen {
-        Chosen::Node(self.full_name.clone())
+    fn selection(&self) -> SelectedItem {
+        SelectedItem::Node(self.full_name.clone())
     }
 }
 
 /// A node that can be selected, or dragged off the picture to remove it.
 #[component]
-fn NodeMark(desk: Desk, layout: Memo<Option<Layout>>, index: usize) -> impl IntoView {
-    let Desk { player, hand, small, .. } = desk;
-    let mark = select(layout, move |fact, plan| Mark::new(fact, plan, index).unwrap_or_default());
-    let selected = Memo::new(move |_| player.is_chosen(&mark.with(Mark::selection)));
+fn NodeMark(
+    desk: StageState,
+    layout: Memo<Option<PlacementLayout>>,
+    index: usize,
+) -> impl IntoView {
+    let StageState { player, dragger, small, .. } = desk;
+    let mark = select(layout, move |placement, plan| {
+        Mark::new(placement, plan, index).unwrap_or_default()
+    });
+    let selected = Memo::new(move |_| player.is_selected(&mark.with(Mark::selection)));
     let class = move || {
         let chosen = if selected.get() { " chosen" } else { "" };
         let moved = if mark.read().highlighted { " moved" } else { "" };
         format!("node survey-node{chosen}{moved}")
     };
     let hue = move || mark.read().hue.clone();
-    let shape = redraw(layout, move |fact, plan| {
-        plan.marks.get(index).map(|frame| picture::node(fact, plan, index, *frame))
+    let shape = redraw(layout, move |placement, plan| {
+        plan.marks.get(index).map(|frame| diagram::node_shape(placement, plan, index, *frame))
     });
     if small {
         return Either::Left(view! { <g class=class style=("--hue", hue)>{shape}</g> });
     }
-    let name = move || mark.with(Mark::selection).write();
-    let choose = move |extend| player.choose(mark.with_untracked(Mark::selection), extend);
+    let name = move || mark.with(Mark::selection).encode();
+    let choose = move |extend| player.select(mark.with_untracked(Mark::selection), extend);
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        if !hand.was_drag() {
+        if !dragger.was_drag() {
             choose(event.shift_key() || event.ctrl_key() || event.meta_key());
         }
     };
@@ -104,9 +111,9 @@ fn NodeMark(desk: Desk, layout: Memo<Option<Layout>>, index: usize) -> impl Into
             style=("--hue", hue)
             on:click=on_click
             on:keydown=on_keydown
-            on:pointerdown=move |event| hand.take(&event, format!("leave {}", mark.read_untracked().name), true)
-            on:pointermove=move |event| hand.follow(&event)
-            on:pointerup=move |_| hand.drop(player)
+            on:pointerdown=move |event| dragger.start(&event, format!("leave {}", mark.read_untracked().name), true)
+            on:pointermove=move |event| dragger.move_to(&event)
+            on:pointerup=move |_| dragger.release(player)
         >
             <title>{move || format!("{}, {}", name(), mark.read().summary)}</title>
             {shape}
@@ -115,47 +122,47 @@ fn NodeMark(desk: Desk, layout: Memo<Option<Layout>>, index: usize) -> impl Into
 }
 
 /// The bars of all nodes, merged into one path per hue.
-fn crowd_bars(fact: &SurveyFact, plan: &Plan) -> impl IntoView + use<> {
-    let hue_of = |index: usize| fact.nodes[index].node.0 as usize % ring::HUES;
-    by_hue("survey-bar", &|hue| boxes(&plan.marks, |index| hue_of(index) == hue))
+fn merged_bars(placement: &AnalysisView, plan: &Geometry) -> impl IntoView + use<> {
+    let hue_of = |index: usize| placement.nodes[index].node.0 as usize % ring::HUES;
+    paths_by_hue("survey-bar", &|hue| rects_path(&plan.marks, |index| hue_of(index) == hue))
 }
 
 /// Many nodes as a single tab stop, in which the arrow keys move the selection.
 #[component]
-fn Crowd(desk: Desk, layout: Memo<Option<Layout>>) -> impl IntoView {
+fn MergedNodes(desk: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
     let player = desk.player;
-    let names = select(layout, |fact, _| {
-        fact.nodes.iter().map(|node| full_name(fact, &node.name)).collect::<Vec<_>>()
+    let names = select(layout, |placement, _| {
+        placement.nodes.iter().map(|node| full_name(placement, &node.name)).collect::<Vec<_>>()
     });
     let selected = Memo::new(move |_| {
-        names.read().iter().position(|name| player.is_chosen(&Chosen::Node(name.clone())))
+        names.read().iter().position(|name| player.is_selected(&SelectedItem::Node(name.clone())))
     });
-    let label = select(layout, |fact, _| format!("Nodes {}", fact.name));
-    let description = select(layout, move |fact, _| {
-        let node = fact.nodes.get(selected.get()?)?;
-        let keys = unit::grouped(u64::from(node.keys));
-        Some(format!("{}, {keys} keys", full_name(fact, &node.name)))
+    let label = select(layout, |placement, _| format!("Nodes {}", placement.name));
+    let description = select(layout, move |placement, _| {
+        let node = placement.nodes.get(selected.get()?)?;
+        let keys = unit::with_commas(u64::from(node.keys));
+        Some(format!("{}, {keys} keys", full_name(placement, &node.name)))
     });
     let outline = redraw(layout, move |_, plan| {
         let bar = *plan.marks.get(selected.get()?)?;
-        Some(view! { <path class="crowd-chosen" d=boxes(&[bar], |_| true)></path> })
+        Some(view! { <path class="crowd-chosen" d=rects_path(&[bar], |_| true)></path> })
     });
     let choose = move |index: Option<usize>, extend| {
         if let Some(name) = names.with_untracked(|names| names.get(index?).cloned()) {
-            player.choose(Chosen::Node(name), extend);
+            player.select(SelectedItem::Node(name), extend);
         }
     };
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         let nearest = layout.with_untracked(|layout| {
-            let (marks, at) = (&layout.as_ref()?.plan.marks, pointer(&event)?);
+            let (marks, at) = (&layout.as_ref()?.plan.marks, pointer_position(&event)?);
             let distances = marks.iter().map(|frame| frame.center().distance(at)).enumerate();
             distances.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(index, _)| index)
         });
         choose(nearest, event.shift_key());
     };
     let on_keydown = move |event: KeyboardEvent| {
-        choose(walk(&event, selected.get_untracked(), names.with_untracked(Vec::len)), false);
+        choose(navigate(&event, selected.get_untracked(), names.with_untracked(Vec::len)), false);
     };
     view! {
         <g
@@ -171,7 +178,7 @@ fn Crowd(desk: Desk, layout: Memo<Option<Layout>>) -> impl IntoView {
             on:click=on_click
             on:keydown=on_keydown
         >
-            {redraw(layout, crowd_bars)}
+            {redraw(layout, merged_bars)}
             {outline}
         </g>
     }

@@ -1,56 +1,56 @@
 //! Views of the leaderless replication lab: preference lists, hinted handoff and Merkle trees.
 
-pub mod lines;
-pub mod trees;
+pub mod merkle;
+pub mod overlay;
 
 use leptos::prelude::*;
 use web_sys::Event;
 
-use lines::Lines;
+use overlay::RingOverlay;
 use shardlab_lab_quorum as quorum;
-use shardlab_lab_quorum::view_model::{self, CopyFact};
+use shardlab_lab_quorum::view_model::{self, KeyReplicaView};
 use shardlab_ui::cluster;
-use shardlab_ui::lab::{Bench, Panel};
-use shardlab_ui::player::fact::{Form, Session};
-use shardlab_ui::player::{Chosen, Player};
+use shardlab_ui::lab::{LabUi, Panel};
+use shardlab_ui::player::fact::{MessageClass, Session};
+use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
 
-pub const BENCH: Bench = Bench {
-    parties: Session::of::<quorum::Process>,
+pub const UI: LabUi = LabUi {
+    clusters: Session::clusters_of::<quorum::Process>,
     stage: |ground| {
-        cluster::stage_with(ground, |player, cluster, plan| {
-            view! { <Lines player=player cluster=cluster plan=plan /> }.into_any()
+        cluster::ring_layers(ground, |player, cluster, plan| {
+            view! { <RingOverlay player=player cluster=cluster plan=plan /> }.into_any()
         })
     },
-    word: Some("Ring"),
+    stage_label: Some("Ring"),
     legend: &LEGEND,
-    courses: &cluster::COURSES,
-    until: &["coordinated", "crash", "siblings", "hint", "repair", "collected"],
+    time_series: &cluster::TIME_SERIES_METRICS,
+    run_until_suggestions: &["coordinated", "crash", "siblings", "hint", "repair", "collected"],
     panels: &[Panel {
         name: "copies",
         title: "Copies of a key",
         open: true,
-        view: |player, _| view! { <Copies player=player /> }.into_any(),
+        view: |player, _| view! { <KeyReplicas player=player /> }.into_any(),
     }],
-    places: true,
-    first: "quorum 5 nodes, 3 replicas, read 2, write 2",
-    ..Bench::PLAIN
+    supports_key_lookup: true,
+    starter_line: "quorum 5 nodes, 3 replicas, read 2, write 2",
+    ..LabUi::DEFAULT
 };
 
-const LEGEND: [(Form, &str); 5] = [
-    (Form::Ask, "request"),
-    (Form::Tell, "response"),
-    (Form::Data, "a copy"),
-    (Form::Rule, "hashes"),
-    (Form::Block, "many copies"),
+const LEGEND: [(MessageClass, &str); 5] = [
+    (MessageClass::Request, "request"),
+    (MessageClass::Response, "response"),
+    (MessageClass::Data, "a copy"),
+    (MessageClass::Control, "hashes"),
+    (MessageClass::Bulk, "many copies"),
 ];
 
 /// Shows what each replica stores for the selected key.
 #[component]
-pub fn Copies(player: Player) -> impl IntoView {
+pub fn KeyReplicas(player: Player) -> impl IntoView {
     let found = player.watch_text(move |session| {
-        player.beat.track();
-        view_model::inspected_copies(session, &player.key.read())
+        player.throttled_revision.track();
+        view_model::inspected_copies(session, &player.lookup_key.read())
     });
     let key = Memo::new(move |_| {
         found.with(|found| found.as_ref().map(|found| found.key.clone()).unwrap_or_default())
@@ -61,60 +61,62 @@ pub fn Copies(player: Player) -> impl IntoView {
                 "Key"
                 <input class="field" type="text" data-role="copies-key" spellcheck="false" autocomplete="off"
                     placeholder=move || key.get()
-                    prop:value=move || player.key.get()
-                    on:input=move |event: Event| player.key.set(event_target_value(&event)) />
+                    prop:value=move || player.lookup_key.get()
+                    on:input=move |event: Event| player.lookup_key.set(event_target_value(&event)) />
             </label>
             <Show
                 when=move || found.with(Option::is_some)
                 fallback=|| view! { <p class="quiet">"Nobody has written anything yet."</p> }
             >
                 <p class="copies-said" data-role="copies-said">
-                    {move || found.get().map(|found| view! { <code>{found.key}</code> ": " {found.said} })}
+                    {move || found.get().map(|found| view! { <code>{found.key}</code> ": " {found.summary} })}
                 </p>
                 <Tables title="Copies"><table class="metrics copies">
                     <thead><tr><th scope="col">"Preference"</th><th scope="col">"Node"</th><th scope="col">"Holds"</th></tr></thead>
                     <tbody>
                         {move || {
                             let rows = found.get().map_or_else(Vec::new, |found| found.copies);
-                            rows.into_iter().map(|copy| row(player, copy)).collect_view()
+                            rows.into_iter().map(|replica| replica_row(player, replica)).collect_view()
                         }}
                     </tbody>
                 </table></Tables>
             </Show>
-            <trees::Trees player=player />
+            <merkle::MerkleDiffs player=player />
         </div>
     }
 }
 
-fn row(player: Player, copy: CopyFact) -> impl IntoView {
-    let place = copy.place.map_or_else(|| "stands in".to_owned(), |place| format!("home {place}"));
-    let held = match (&copy.values[..], copy.place) {
+fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
+    let rank = replica
+        .preference_rank
+        .map_or_else(|| "stands in".to_owned(), |rank| format!("home {rank}"));
+    let contents = match (&replica.values[..], replica.preference_rank) {
         ([], Some(_)) => "nothing".to_owned(),
         ([], None) => String::new(),
         (values, _) => values.join(" | "),
     };
     let mut notes = Vec::new();
-    if !copy.is_up {
+    if !replica.is_up {
         notes.push("off".to_owned());
     }
-    if copy.place.is_some() && !copy.is_newest {
+    if replica.preference_rank.is_some() && !replica.is_newest {
         notes.push("behind".to_owned());
     }
-    notes.extend(copy.hints.iter().map(|(home, what)| format!("hint for {home}: {what}")));
-    let state = if !copy.is_up {
+    notes.extend(replica.hints.iter().map(|(home, what)| format!("hint for {home}: {what}")));
+    let state = if !replica.is_up {
         "fault"
-    } else if copy.is_newest || copy.place.is_none() {
+    } else if replica.is_newest || replica.preference_rank.is_none() {
         "good"
     } else {
         "waiting"
     };
-    let (name, label) = (copy.name.clone(), copy.name.clone());
+    let (name, label) = (replica.name.clone(), replica.name.clone());
     view! {
-        <tr class=state data-role="copy" data-node=copy.name>
-            <th scope="row">{place}</th>
-            <td><button type="button" class="link" on:click=move |_| player.choose(Chosen::Node(name.clone()), false)>{label}</button></td>
+        <tr class=state data-role="copy" data-node=replica.name>
+            <th scope="row">{rank}</th>
+            <td><button type="button" class="link" on:click=move |_| player.select(SelectedItem::Node(name.clone()), false)>{label}</button></td>
             <td>
-                <code>{held}</code>
+                <code>{contents}</code>
                 {(!notes.is_empty()).then(|| view! { <span class="copy-notes">{notes.join(", ")}</span> })}
             </td>
         </tr>

@@ -1,62 +1,66 @@
 //! Display data for the log grid.
 
-use shardlab_lab_raft::view_model::{CellFact, EntryKind, ReplicaFact};
+use shardlab_lab_raft::view_model::{EntryKind, LogEntryView, ReplicaView};
 
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Cell {
+pub struct EntryCell {
     pub index: u64,
     pub term: u32,
     /// CSS classes, such as `committed`, `applied` and `differs`.
     pub class: String,
     pub text: String,
-    pub words: String,
+    pub description: String,
 }
 
 /// The visible part of a replica's log.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Row {
+pub struct ReplicaLog {
     pub name: String,
     pub id: u32,
     /// The last index included in the snapshot.
     pub snapshot: u64,
-    pub cells: Vec<Cell>,
+    pub cells: Vec<EntryCell>,
     /// The leader's `matchIndex` and `nextIndex` for this replica.
-    pub known: Option<(u64, u64)>,
+    pub progress: Option<(u64, u64)>,
 }
 
 /// A replica's log from index `first`, compared with the leader's.
 #[must_use]
-pub fn row(fact: &ReplicaFact, leader: Option<&ReplicaFact>, first: u64) -> Row {
-    let shown = fact.cells.iter().filter(|cell| cell.index >= first);
-    let known = leader.and_then(|leader| {
-        let of = leader.progress.iter().find(|progress| progress.node == fact.id)?;
-        Some((of.matched, of.next))
+pub fn replica_log(replica: &ReplicaView, leader: Option<&ReplicaView>, first: u64) -> ReplicaLog {
+    let shown = replica.entries.iter().filter(|cell| cell.index >= first);
+    let progress = leader.and_then(|leader| {
+        let of = leader.progress.iter().find(|progress| progress.node == replica.id)?;
+        Some((of.match_index, of.next_index))
     });
-    Row {
-        name: fact.name.clone(),
-        id: fact.id.0,
-        snapshot: fact.snapshot,
-        cells: shown.map(|cell| tell(fact, leader, cell)).collect(),
-        known,
+    ReplicaLog {
+        name: replica.name.clone(),
+        id: replica.id.0,
+        snapshot: replica.snapshot_index,
+        cells: shown.map(|cell| entry_cell(replica, leader, cell)).collect(),
+        progress,
     }
 }
 
-fn tell(fact: &ReplicaFact, leader: Option<&ReplicaFact>, cell: &CellFact) -> Cell {
-    let applied = cell.index <= fact.applied;
-    let committed = cell.index <= fact.commit;
-    let beside = leader.filter(|leader| leader.id != fact.id);
-    let differs = beside.is_some_and(|leader| {
+fn entry_cell(
+    replica: &ReplicaView,
+    leader: Option<&ReplicaView>,
+    cell: &LogEntryView,
+) -> EntryCell {
+    let applied = cell.index <= replica.applied_index;
+    let committed = cell.index <= replica.commit_index;
+    let other_leader = leader.filter(|leader| leader.id != replica.id);
+    let differs = other_leader.is_some_and(|leader| {
         // Entries that the leader has compacted cannot be compared.
-        let same = |other: &CellFact| (other.term, other.digest) == (cell.term, cell.digest);
-        let other = leader.cells.iter().find(|other| other.index == cell.index);
-        cell.index > leader.snapshot && other.is_none_or(|other| !same(other))
+        let same = |other: &LogEntryView| (other.term, other.digest) == (cell.term, cell.digest);
+        let other = leader.entries.iter().find(|other| other.index == cell.index);
+        cell.index > leader.snapshot_index && other.is_none_or(|other| !same(other))
     });
     let mut class = String::from("cell");
-    let mut words = format!("entry {}, term {}: {}", cell.index, cell.term, cell.text);
+    let mut description = format!("entry {}, term {}: {}", cell.index, cell.term, cell.text);
     let mut add = |holds: bool, name: &str, what: &str| {
         if holds {
             class.push_str(name);
-            words.push_str(what);
+            description.push_str(what);
         }
     };
     add(committed, " committed", ", known to be committed");
@@ -68,7 +72,7 @@ fn tell(fact: &ReplicaFact, leader: Option<&ReplicaFact>, cell: &CellFact) -> Ce
         EntryKind::NoOp => String::from("–"),
         EntryKind::Command | EntryKind::Members => cell.text.clone(),
     };
-    Cell { index: cell.index, term: cell.term, class, text, words }
+    EntryCell { index: cell.index, term: cell.term, class, text, description }
 }
 
 #[cfg(test)]
@@ -79,15 +83,15 @@ mod tests {
     use shardlab_ui::player::fact::Session;
 
     #[test]
-    fn the_cells_of_a_real_run_say_how_far_they_are() {
+    fn cells_show_applied_entries() {
         let mut session = Session::open(LABS, "raft a: 3 nodes\nat 1s c1: put x 1\nend 3s\n");
         session.seek(shardlab_ui::player::fact::Time(2_500_000));
         let all = view_model::replicas(&session);
-        let leader = all.iter().find(|fact| fact.leads()).expect("somebody leads");
-        let row = row(&all[0], Some(leader), 1);
-        assert_eq!(row.cells.len() as u64, all[0].last);
+        let leader = all.iter().find(|replica| replica.is_leader()).expect("somebody leads");
+        let row = replica_log(&all[0], Some(leader), 1);
+        assert_eq!(row.cells.len() as u64, all[0].last_index);
         let last = row.cells.last().expect("an entry");
-        assert!(last.words.contains("put x 1"), "{}", last.words);
+        assert!(last.description.contains("put x 1"), "{}", last.description);
         assert!(last.class.contains("applied"), "{}", last.class);
         assert!(!last.class.contains("differs"), "{}", last.class);
     }

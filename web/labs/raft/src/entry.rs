@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use super::replicas;
-use shardlab_lab_raft::view_model::{self, ReplicaFact};
+use shardlab_lab_raft::view_model::{self, ReplicaView};
 use shardlab_ui::player::Player;
 use shardlab_ui::views::event::EventList;
 use shardlab_ui::views::row::Rows;
@@ -17,55 +17,59 @@ pub fn EntryPanel(
 ) -> impl IntoView {
     let replicas = replicas(player);
     let heading = format!("Entry {index} of {name}");
-    let position = Memo::new(move |_| replicas.read().iter().position(|fact| fact.name == name));
+    let position =
+        Memo::new(move |_| replicas.read().iter().position(|replica| replica.name == name));
     let rows = Memo::new(move |_| {
         replicas.with(|all| rows(position.get().and_then(|position| all.get(position)), index))
     });
     // At a given index, the cluster and the term identify an entry.
-    let entry_in = move |replica: &ReplicaFact| {
-        let cell = replica.cells.iter().find(|cell| cell.index == index)?;
+    let entry_in = move |replica: &ReplicaView| {
+        let cell = replica.entries.iter().find(|cell| cell.index == index)?;
         Some((replica.cluster as usize, cell.term))
     };
     let entry = Memo::new(move |_| entry_in(replicas.read().get(position.get()?)?));
-    let story = player.watch_slowly(move |session| {
+    let history = player.watch_run(move |session| {
         entry.get().map_or_else(Vec::new, |(cluster, term)| {
             view_model::entry_history(session, cluster, index, term)
         })
     });
     let committed = Memo::new(move |_| {
         let entry = entry.get();
-        replicas.read().iter().any(|replica| replica.commit >= index && entry_in(replica) == entry)
+        replicas
+            .read()
+            .iter()
+            .any(|replica| replica.commit_index >= index && entry_in(replica) == entry)
     });
     view! {
         <article class="panel-part" data-role="entry-panel">
             <header class="panel-part-head"><h3>{heading}</h3></header>
             <Rows rows=rows />
-            <Show when=move || !story.with(Vec::is_empty)>
+            <Show when=move || !history.with(Vec::is_empty)>
                 <div class="why" data-role="entry-why">
                     <h3>{move || if committed.get() { "Why is it committed?" } else { "What became of it?" }}</h3>
-                    <div class="chain"><EventList player=player events=story /></div>
+                    <div class="chain"><EventList player=player events=history /></div>
                 </div>
             </Show>
         </article>
     }
 }
 
-fn rows(fact: Option<&ReplicaFact>, index: u64) -> Vec<(String, String)> {
+fn rows(replica: Option<&ReplicaView>, index: u64) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
-    let Some(fact) = fact else { return rows };
-    match fact.cells.iter().find(|cell| cell.index == index) {
+    let Some(replica) = replica else { return rows };
+    match replica.entries.iter().find(|cell| cell.index == index) {
         Some(cell) => {
             add("Says", cell.text.clone());
             add("Term", cell.term.to_string());
-            let how = match () {
-                () if index <= fact.applied => "applied",
-                () if index <= fact.commit => "committed",
+            let status = match () {
+                () if index <= replica.applied_index => "applied",
+                () if index <= replica.commit_index => "committed",
                 () => "not known to be committed",
             };
-            add("Here", how.to_owned());
+            add("Here", status.to_owned());
         }
-        None if index <= fact.snapshot => add("Here", "in the snapshot".to_owned()),
+        None if index <= replica.snapshot_index => add("Here", "in the snapshot".to_owned()),
         None => add("Here", "not in this log at this moment".to_owned()),
     }
     rows

@@ -2,42 +2,42 @@
 
 use leptos::prelude::*;
 
+use super::appearance::ReplicaState;
 use super::entry::EntryPanel;
-use super::face::State;
 use super::replicas;
-use shardlab_lab_raft::view_model::{Belongs, ReplicaFact};
+use shardlab_lab_raft::view_model::{MembershipStatus, ReplicaView};
 use shardlab_ui::lab::NodeDetails;
-use shardlab_ui::player::fact::{NodeFact, Power};
-use shardlab_ui::player::{Chosen, Player};
-use shardlab_ui::views::action::{Action, action, of_links};
+use shardlab_ui::player::fact::{NodeSnapshot, PowerState};
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::views::action::{ScenarioAction, action, link_actions};
 
-pub(super) fn entry(player: Player, chosen: &Chosen) -> Option<AnyView> {
-    let Chosen::Entry(name, index) = chosen.clone() else { return None };
+pub(super) fn entry(player: Player, chosen: &SelectedItem) -> Option<AnyView> {
+    let SelectedItem::LogEntry(name, index) = chosen.clone() else { return None };
     Some(view! { <EntryPanel player=player name=name index=index /> }.into_any())
 }
 
-pub(super) fn node(player: Player, node: &NodeFact) -> Option<NodeDetails> {
+pub(super) fn node(player: Player, node: &NodeSnapshot) -> Option<NodeDetails> {
     replicas(player).with(|all| {
-        let fact = all.iter().find(|fact| fact.id == node.id)?;
-        let state = State::of(node, fact);
+        let replica = all.iter().find(|replica| replica.id == node.id)?;
+        let state = ReplicaState::of(node, replica);
         Some(NodeDetails {
-            state: (state.meaning(), state.word()),
-            actions: actions(node, fact, all),
+            state: (state.css_class(), state.label()),
+            actions: actions(node, replica, all),
         })
     })
 }
 
 /// Raft-specific actions, in addition to those of every node.
-fn actions(node: &NodeFact, fact: &ReplicaFact, all: &[ReplicaFact]) -> Vec<Action> {
+fn actions(node: &NodeSnapshot, replica: &ReplicaView, all: &[ReplicaView]) -> Vec<ScenarioAction> {
     let name = &node.name;
     let mut list = Vec::new();
-    if node.power == Power::Up {
-        let led = all.iter().any(|one| one.cluster == fact.cluster && one.leads());
-        if !fact.leads() && fact.standing == Belongs::Voter {
+    if node.power == PowerState::Up {
+        let has_leader = all.iter().any(|one| one.cluster == replica.cluster && one.is_leader());
+        if !replica.is_leader() && replica.membership == MembershipStatus::Voter {
             list.push(action("Stand for election", "next", format!("campaign {name}")));
-            if led {
+            if has_leader {
                 let to = match name.split_once('.') {
-                    Some((of, short)) => format!("{of}: transfer leader to {short}"),
+                    Some((cluster, short)) => format!("{cluster}: transfer leader to {short}"),
                     None => format!("transfer leader to {name}"),
                 };
                 list.push(action("Let it lead", "redo", to));
@@ -45,10 +45,10 @@ fn actions(node: &NodeFact, fact: &ReplicaFact, all: &[ReplicaFact]) -> Vec<Acti
         }
         list.push(action("Snapshot", "export", format!("snapshot {name}")));
     }
-    if fact.standing != Belongs::Outside {
+    if replica.membership != MembershipStatus::NonMember {
         list.push(action("Remove", "leave", format!("leave {name}")));
     }
-    list.extend(of_links(node));
+    list.extend(link_actions(node));
     list.push(action("Clock +50 ms", "plus", format!("skew {name} 50ms")));
     list.push(action("Fast clock", "plus", format!("drift {name} 20%")));
     list

@@ -5,28 +5,28 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::{Event, KeyboardEvent, MouseEvent};
 
-use super::authority;
-use super::cell::{Cell, Row, row};
-use super::node::hue;
+use super::cell::{EntryCell, ReplicaLog, replica_log};
+use super::membership_source;
+use super::node::term_hue;
 use super::replicas;
-use shardlab_lab_raft::view_model::ReplicaFact;
-use shardlab_layout::group::{parts, window};
-use shardlab_layout::point::{Frame, short};
-use shardlab_ui::player::fact::Power;
-use shardlab_ui::player::{Chosen, Player};
-use shardlab_ui::views::word::short_name;
+use shardlab_lab_raft::view_model::ReplicaView;
+use shardlab_layout::group::{log_window, split_frame};
+use shardlab_layout::point::{Rect, format_px};
+use shardlab_ui::player::fact::PowerState;
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::button::Button;
 
 /// Longer logs show only their end.
-const COLUMNS_MAX: u64 = 32;
+const MAX_COLUMNS: u64 = 32;
 
 /// Columns shown past the end of the leader's log.
-const TAIL_MAX: u64 = 12;
-const ROOM_TO_ADD: f64 = 150.0;
+const MAX_TAIL_COLUMNS: u64 = 12;
+const MIN_WIDTH_FOR_ADD_BUTTON: f64 = 150.0;
 
 /// The index range shown in every row.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Span {
+struct LogWindow {
     first: u64,
     last: u64,
     longest: u64,
@@ -38,48 +38,51 @@ pub fn Logs(
     cluster: usize,
     /// The frame of the whole group.
     #[prop(into)]
-    frame: Signal<Frame>,
+    frame: Signal<Rect>,
 ) -> impl IntoView {
-    let mine = move |fact: &&ReplicaFact| fact.cluster as usize == cluster;
+    let in_cluster = move |replica: &&ReplicaView| replica.cluster as usize == cluster;
     let ids = Memo::new(move |_| {
-        replicas(player)
-            .with(|all| all.iter().filter(mine).map(|fact| fact.id.0).collect::<Vec<_>>())
+        replicas(player).with(|all| {
+            all.iter().filter(in_cluster).map(|replica| replica.id.0).collect::<Vec<_>>()
+        })
     });
     let span = Memo::new(move |_| {
         replicas(player).with(|all| {
-            let ends = || all.iter().filter(mine);
+            let ends = || all.iter().filter(in_cluster);
             // The prefix that every replica has compacted needs only one column.
-            let least = ends().map(|fact| fact.snapshot).min().unwrap_or(0);
-            let longest = ends().map(|fact| fact.last).max().unwrap_or(0);
+            let min_snapshot = ends().map(|replica| replica.snapshot_index).min().unwrap_or(0);
+            let longest = ends().map(|replica| replica.last_index).max().unwrap_or(0);
             // A long divergent tail must not push the shared entries out of view.
-            let agreed = authority(all, cluster).map_or(longest, |fact| fact.last);
-            let (first, last) = window(least, longest.min(agreed + TAIL_MAX), COLUMNS_MAX);
-            Span { first, last, longest }
+            let leader_last =
+                membership_source(all, cluster).map_or(longest, |replica| replica.last_index);
+            let (first, last) =
+                log_window(min_snapshot, longest.min(leader_last + MAX_TAIL_COLUMNS), MAX_COLUMNS);
+            LogWindow { first, last, longest }
         })
     });
-    let under = RwSignal::new(None::<(u32, u64)>);
-    let words = Memo::new(move |_| {
-        let (id, index) = under.get()?;
+    let hovered = RwSignal::new(None::<(u32, u64)>);
+    let text = Memo::new(move |_| {
+        let (id, index) = hovered.get()?;
         replicas(player).with(|all| {
-            let fact = all.iter().find(|fact| fact.id.0 == id)?;
-            let row = row(fact, authority(all, cluster), index);
+            let replica = all.iter().find(|replica| replica.id.0 == id)?;
+            let row = replica_log(replica, membership_source(all, cluster), index);
             let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
-            Some(format!("{}: {}", fact.name, cell.words))
+            Some(format!("{}: {}", replica.name, cell.description))
         })
     });
     let enter = move |event: Event| {
-        if let Some(place) = place_of(&event) {
-            under.set(Some(place));
+        if let Some(place) = event_cell(&event) {
+            hovered.set(Some(place));
         }
     };
     let choose = move |event: &Event| {
-        let Some((id, index)) = place_of(event) else { return };
+        let Some((id, index)) = event_cell(event) else { return };
         event.stop_propagation();
         let name = replicas(player).with_untracked(|all| {
-            all.iter().find(|fact| fact.id.0 == id).map(|fact| fact.name.clone())
+            all.iter().find(|replica| replica.id.0 == id).map(|replica| replica.name.clone())
         });
         if let Some(name) = name {
-            player.choose(Chosen::Entry(name, index), false);
+            player.select(SelectedItem::LogEntry(name, index), false);
         }
     };
     let key = move |event: KeyboardEvent| {
@@ -87,14 +90,14 @@ pub fn Logs(
             event.prevent_default();
             choose(&event);
         } else {
-            walk(&event);
+            move_focus(&event);
         }
     };
     // Roving tabindex: one cell is a tab stop, and arrow keys reach the others.
     let home = Memo::new(move |_| {
-        under.get().or_else(|| ids.with(|ids| ids.first().map(|id| (*id, span.get().last))))
+        hovered.get().or_else(|| ids.with(|ids| ids.first().map(|id| (*id, span.get().last))))
     });
-    let place = move || parts(frame.get(), ids.with(Vec::len)).1;
+    let place = move || split_frame(frame.get(), ids.with(Vec::len)).1;
     let has_room = Memo::new(move |_| place().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
     let column = Memo::new(move |_| {
@@ -104,30 +107,32 @@ pub fn Logs(
     });
     let wide = Memo::new(move |_| column.get() >= 64);
     let bounds = move || {
-        span.with(|span| shardlab_layout::group::shown(span.first, span.last, span.longest))
+        span.with(|span| {
+            shardlab_layout::group::window_caption(span.first, span.last, span.longest)
+        })
     };
-    let above = move || parts(frame.get(), ids.with(Vec::len)).0;
+    let above = move || split_frame(frame.get(), ids.with(Vec::len)).0;
     let add = move |()| {
-        let name = player.read(|session| session.next_name(Some(cluster)));
-        player.act(&format!("join {name}"));
+        let name = player.read(|session| session.next_node_name(Some(cluster)));
+        player.inject(&format!("join {name}"));
     };
     view! {
         <div
             class="group-tools"
             class:narrow=move || above().width < 480.0
-            style:display=move || if above().width < ROOM_TO_ADD { "none" } else { "block" }
-            style:left=move || format!("{}px", short(above().x + if above().width < 480.0 { 4.0 } else { 12.0 }))
-            style:top=move || format!("{}px", short(above().y + 8.0))
+            style:display=move || if above().width < MIN_WIDTH_FOR_ADD_BUTTON { "none" } else { "block" }
+            style:left=move || format!("{}px", format_px(above().x + if above().width < 480.0 { 4.0 } else { 12.0 }))
+            style:top=move || format!("{}px", format_px(above().y + 8.0))
         >
             <Button label="Add a node" icon="plus" class="small" role_name="group-add" on_press=add />
         </div>
         <Show when=move || has_room.get()><div
             class="logs"
             data-role="logs"
-            style:left=move || format!("{}px", short(place().x))
-            style:top=move || format!("{}px", short(place().y))
-            style:width=move || format!("{}px", short(place().width))
-            style:height=move || format!("{}px", short(place().height))
+            style:left=move || format!("{}px", format_px(place().x))
+            style:top=move || format!("{}px", format_px(place().y))
+            style:width=move || format!("{}px", format_px(place().width))
+            style:height=move || format!("{}px", format_px(place().height))
         >
             <div class="logs-scroll">
                 <div
@@ -154,9 +159,9 @@ pub fn Logs(
                 </div>
             </div>
             <p class="logs-told" data-role="cell-told">
-                {move || match words.get() {
-                    Some(words) => Either::Left(view! { <span>{words}". "</span> }),
-                    None => Either::Right(key_words()),
+                {move || match text.get() {
+                    Some(text) => Either::Left(view! { <span>{text}". "</span> }),
+                    None => Either::Right(legend()),
                 }}
                 <span class="quiet">{bounds}</span>
             </p>
@@ -164,18 +169,18 @@ pub fn Logs(
     }
 }
 
-fn key_words() -> impl IntoView {
-    const KEY: [(&str, &str); 5] = [
+fn legend() -> impl IntoView {
+    const LEGEND: [(&str, &str); 5] = [
         ("cell committed applied", "applied"),
         ("cell committed", "committed"),
         ("cell", "not yet"),
         ("cell differs", "not the leader's"),
         ("log-known", "the leader knows it is there"),
     ];
-    let entry = |(class, words): (&'static str, &'static str)| {
-        view! { <span class="log-key"><i class=class></i>{words}</span> }
+    let entry = |(class, text): (&'static str, &'static str)| {
+        view! { <span class="log-key"><i class=class></i>{text}</span> }
     };
-    KEY.into_iter().map(entry).collect_view()
+    LEGEND.into_iter().map(entry).collect_view()
 }
 
 #[component]
@@ -183,26 +188,26 @@ fn LogRow(
     player: Player,
     cluster: usize,
     id: u32,
-    span: Memo<Span>,
+    span: Memo<LogWindow>,
     home: Memo<Option<(u32, u64)>>,
     wide: Memo<bool>,
 ) -> impl IntoView {
     let first = Memo::new(move |_| span.get().first);
     let log = Memo::new(move |_| {
         replicas(player).with(|all| {
-            let fact = all.iter().find(|fact| fact.id.0 == id)?;
+            let replica = all.iter().find(|replica| replica.id.0 == id)?;
             let leader = all.iter().filter(|one| one.cluster as usize == cluster);
-            let leader = leader.filter(|one| one.leads()).max_by_key(|one| one.term);
-            let mut row = row(fact, leader, first.get());
+            let leader = leader.filter(|one| one.is_leader()).max_by_key(|one| one.term);
+            let mut row = replica_log(replica, leader, first.get());
             row.cells.retain(|cell| cell.index <= span.get().last);
             Some(row)
         })
     });
     let chosen = Memo::new(move |_| {
         let name = log.with(|log| log.as_ref().map(|log| log.name.clone()).unwrap_or_default());
-        player.chosen.with(|chosen| {
+        player.selection.with(|chosen| {
             chosen.iter().find_map(|one| match one {
-                Chosen::Entry(of, index) if *of == name => Some(*index),
+                SelectedItem::LogEntry(of, index) if *of == name => Some(*index),
                 _ => None,
             })
         })
@@ -211,15 +216,16 @@ fn LogRow(
         log.read().as_ref().map(|log| short_name(&log.name).to_owned()).unwrap_or_default()
     });
     let term = Memo::new(move |_| {
-        replicas(player)
-            .with(|all| all.iter().find(|fact| fact.id.0 == id).map_or(0, |fact| fact.term))
+        replicas(player).with(|all| {
+            all.iter().find(|replica| replica.id.0 == id).map_or(0, |replica| replica.term)
+        })
     });
     let term = move || format!("t{}", term.get());
-    let down = player.see(move |scene| {
-        scene.nodes.iter().any(|node| node.id.0 == id && node.power == Power::Down)
+    let down = player.watch_snapshot(move |scene| {
+        scene.nodes.iter().any(|node| node.id.0 == id && node.power == PowerState::Down)
     });
     let snapshot = Memo::new(move |_| log.read().as_ref().map_or(0, |log| log.snapshot));
-    let progress = Memo::new(move |_| log.read().as_ref()?.known);
+    let progress = Memo::new(move |_| log.read().as_ref()?.progress);
     let indices = Memo::new(move |_| {
         log.read().iter().flat_map(|log| &log.cells).map(|cell| cell.index).collect::<Vec<_>>()
     });
@@ -240,25 +246,25 @@ fn LogRow(
 fn LogCell(
     id: u32,
     index: u64,
-    log: Memo<Option<Row>>,
+    log: Memo<Option<ReplicaLog>>,
     first: Memo<u64>,
     home: Memo<Option<(u32, u64)>>,
     chosen: Memo<Option<u64>>,
     wide: Memo<bool>,
 ) -> impl IntoView {
-    let cell: Memo<Cell> = Memo::new(move |_| {
+    let cell: Memo<EntryCell> = Memo::new(move |_| {
         let log = log.read();
         let mut cells = log.iter().flat_map(|log| &log.cells);
         cells.find(|cell| cell.index == index).cloned().unwrap_or_default()
     });
-    let description = move || cell.read().words.clone();
+    let description = move || cell.read().description.clone();
     view! {
         <span
             role="gridcell"
             class=move || cell.read().class.clone() + if chosen.get() == Some(index) { " chosen" } else { "" }
             tabindex=move || if home.get() == Some((id, index)) { "0" } else { "-1" }
             style:grid-column=move || grid_column(index, first.get()).to_string()
-            style=("--hue", move || hue(cell.read().term))
+            style=("--hue", move || term_hue(cell.read().term))
             data-node=id
             data-index=index
             title=description
@@ -301,7 +307,7 @@ fn progress_marks(matched: u64, next: u64, first: u64) -> impl IntoView {
 }
 
 /// The node ID and log index of the event's target cell.
-fn place_of(event: &Event) -> Option<(u32, u64)> {
+fn event_cell(event: &Event) -> Option<(u32, u64)> {
     // The target may be a child of the cell.
     let element = event.target()?.dyn_into::<web_sys::Element>().ok()?;
     let element = element.closest("[data-index]").ok()??;
@@ -309,8 +315,8 @@ fn place_of(event: &Event) -> Option<(u32, u64)> {
     Some((element.get_attribute("data-node")?.parse().ok()?, index))
 }
 
-fn walk(event: &KeyboardEvent) {
-    let Some((_, index)) = place_of(event) else { return };
+fn move_focus(event: &KeyboardEvent) {
+    let Some((_, index)) = event_cell(event) else { return };
     let here = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
     let Some(row) = here.and_then(|cell| cell.parent_element()) else { return };
     let (row, index) = match event.key().as_str() {

@@ -4,60 +4,77 @@
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
-use super::authority;
-use super::face::{Face, State, crown, face, outline, sentence};
+use super::appearance::{
+    ReplicaAppearance, ReplicaState, accessible_label, appearance, crown, outline,
+};
+use super::membership_source;
 use super::replicas;
-use shardlab_layout::group::arc;
-use shardlab_layout::point::{Point, short};
+use shardlab_layout::group::arc_path;
+use shardlab_layout::point::{Point, format_px};
 use shardlab_layout::unit;
-use shardlab_ui::cluster::plan::Plan;
-use shardlab_ui::player::{Chosen, Player};
+use shardlab_ui::cluster::layout::ClusterLayout;
+use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::badge::Badge;
+use shardlab_ui::views::display;
 use shardlab_ui::views::gauge::Gauge;
-use shardlab_ui::views::word;
 
 #[must_use]
-pub fn hue(term: u32) -> String {
+pub fn term_hue(term: u32) -> String {
     format!("var(--node-{})", term.saturating_sub(1) % 8 + 1)
 }
 
 #[component]
-pub fn ReplicaMark(player: Player, plan: Memo<Plan>, id: u32, small: bool) -> impl IntoView {
-    let told: Memo<Option<(Face, String)>> = Memo::new(move |_| {
-        player.scene.with(|scene| {
+pub fn ReplicaMark(
+    player: Player,
+    plan: Memo<ClusterLayout>,
+    id: u32,
+    small: bool,
+) -> impl IntoView {
+    let display: Memo<Option<(ReplicaAppearance, String)>> = Memo::new(move |_| {
+        player.snapshot.with(|scene| {
             replicas(player).with(|all| {
                 let node = scene.nodes.iter().find(|node| node.id.0 == id)?;
-                let fact = all.iter().find(|fact| fact.id.0 == id)?;
+                let replica = all.iter().find(|replica| replica.id.0 == id)?;
                 let name = |other: u32| {
-                    let of = all.iter().find(|fact| fact.id.0 == other);
-                    of.map(|fact| fact.name.clone()).unwrap_or_default()
+                    let of = all.iter().find(|replica| replica.id.0 == other);
+                    of.map(|replica| replica.name.clone()).unwrap_or_default()
                 };
-                let face = face(node, fact, authority(all, fact.cluster as usize));
-                let sentence = sentence(&face, fact, name);
+                let face =
+                    appearance(node, replica, membership_source(all, replica.cluster as usize));
+                let sentence = accessible_label(&face, replica, name);
                 Some((face, sentence))
             })
         })
     });
     let state = Memo::new(move |_| {
-        told.with(|told| told.as_ref().map_or(State::Outside, |told| told.0.state))
+        display.with(|display| {
+            display.as_ref().map_or(ReplicaState::NonMember, |display| display.0.state)
+        })
     });
-    let out = Memo::new(move |_| told.with(|told| told.as_ref().is_some_and(|told| told.0.out)));
+    let removed = Memo::new(move |_| {
+        display.with(|display| display.as_ref().is_some_and(|display| display.0.removed))
+    });
     let name = Memo::new(move |_| {
-        told.with(|told| told.as_ref().map(|told| told.0.name.clone()).unwrap_or_default())
+        display.with(|display| {
+            display.as_ref().map(|display| display.0.name.clone()).unwrap_or_default()
+        })
     });
-    let term = Memo::new(move |_| told.with(|told| told.as_ref().map_or(0, |told| told.0.term)));
+    let term = Memo::new(move |_| {
+        display.with(|display| display.as_ref().map_or(0, |display| display.0.term))
+    });
     let at = Memo::new(move |_| plan.with(|plan| plan.marks.get(&id).copied().unwrap_or_default()));
     let radius = Memo::new(move |_| at.get().1);
     let spot = Memo::new(move |_| {
         plan.with(|plan| {
             let place = plan.storage.iter().position(|one| *one == id)?;
-            plan.place.nodes.get(place).copied()
+            plan.geometry.nodes.get(place).copied()
         })
     });
-    let roomy = Memo::new(move |_| !small && plan.with(|plan| plan.place.roomy));
+    let has_labels = Memo::new(move |_| !small && plan.with(|plan| plan.geometry.show_labels));
     let chosen =
-        Memo::new(move |_| name.with(|name| player.is_chosen(&Chosen::Node(name.clone()))));
-    let choose = move |beside: bool| player.choose(Chosen::Node(name.get_untracked()), beside);
+        Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
+    let choose =
+        move |extend: bool| player.select(SelectedItem::Node(name.get_untracked()), extend);
     let click = move |event: MouseEvent| {
         event.stop_propagation();
         choose(event.shift_key() || event.ctrl_key() || event.meta_key());
@@ -70,37 +87,40 @@ pub fn ReplicaMark(player: Player, plan: Memo<Plan>, id: u32, small: bool) -> im
         }
     };
     // Arcs show the remaining fraction of the election timeout or lease.
-    let left = move |pick: fn(&Face) -> Option<(u64, u64)>| {
-        let span = told.with(|told| told.as_ref().and_then(|told| pick(&told.0)));
+    let remaining = move |pick: fn(&ReplicaAppearance) -> Option<(u64, u64)>| {
+        let span = display.with(|display| display.as_ref().and_then(|display| pick(&display.0)));
         span.map_or(0.0, |(since, until)| {
-            let now = player.scene_time();
+            let now = player.render_time();
             until.saturating_sub(now) as f64 / until.saturating_sub(since).max(1) as f64
         })
     };
-    let wait = move || arc(radius.get() + 5.0, left(|face| face.wait));
-    let lease = move || arc(radius.get() + 5.0, left(|face| face.lease));
+    let timer_arc = move || arc_path(radius.get() + 5.0, remaining(|face| face.election_timer));
+    let lease = move || arc_path(radius.get() + 5.0, remaining(|face| face.lease));
     // The arrow points at the candidate that this replica voted for.
-    let tip = move || {
-        let to = told.with(|told| told.as_ref().and_then(|told| told.0.vote))?;
+    let vote_arrow = move || {
+        let to = display.with(|display| display.as_ref().and_then(|display| display.0.vote))?;
         let (to, _) = plan.with(|plan| plan.marks.get(&to).copied())?;
         let (from, radius) = at.get();
         let length = from.distance(to).max(1.0);
         let (x, y) = ((to.x - from.x) / length, (to.y - from.y) / length);
         let p = |along: f64, aside: f64| {
-            format!("{} {}", short(x * along - y * aside), short(y * along + x * aside))
+            format!("{} {}", format_px(x * along - y * aside), format_px(y * along + x * aside))
         };
         let near = radius + 2.0;
         Some(format!("M{}L{}L{}Z", p(near, -4.5), p(near + 8.0, 0.0), p(near, 4.5)))
     };
     let offset = move || {
         spot.get().map_or_else(Point::default, |spot| {
-            Point::new(spot.words.x - spot.at.x, spot.words.y - spot.at.y)
+            Point::new(spot.label.x - spot.at.x, spot.label.y - spot.at.y)
         })
     };
-    let words = move || told.with(|told| told.as_ref().map(|told| told.0.words.clone()));
-    let ails = move || told.with(|told| told.as_ref().map(|told| told.0.ails.clone()));
+    let words =
+        move || display.with(|display| display.as_ref().map(|display| display.0.status.clone()));
+    let faults =
+        move || display.with(|display| display.as_ref().map(|display| display.0.faults.clone()));
     let clock = move || {
-        let ahead = told.with(|told| told.as_ref().map_or(0, |told| told.0.ahead));
+        let ahead =
+            display.with(|display| display.as_ref().map_or(0, |display| display.0.clock_offset));
         (ahead.unsigned_abs() >= 1_000).then(|| {
             let sign = if ahead < 0 { "−" } else { "+" };
             format!("clock {sign}{}", unit::time(ahead.unsigned_abs() as f64))
@@ -108,45 +128,45 @@ pub fn ReplicaMark(player: Player, plan: Memo<Plan>, id: u32, small: bool) -> im
     };
     view! {
         <g
-            class=move || format!("node replica {} {}{}", state.get().word(), state.get().meaning(), if chosen.get() { " chosen" } else { "" }) + if out.get() { " out" } else { "" }
+            class=move || format!("node replica {} {}{}", state.get().label(), state.get().css_class(), if chosen.get() { " chosen" } else { "" }) + if removed.get() { " out" } else { "" }
             data-node=move || name.get()
             data-role="replica"
-            data-state=move || state.get().word()
+            data-state=move || state.get().label()
             data-term=move || term.get().to_string()
             role=(!small).then_some("button")
             tabindex=(!small).then_some("0")
             aria-pressed=move || (!small).then(|| chosen.get().to_string())
-            style:transform=move || format!("translate({}px,{}px)", short(at.get().0.x), short(at.get().0.y))
-            style=("--hue", move || hue(term.get()))
+            style:transform=move || format!("translate({}px,{}px)", format_px(at.get().0.x), format_px(at.get().0.y))
+            style=("--hue", move || term_hue(term.get()))
             on:click=click
             on:keydown=key
         >
-            <title>{move || told.with(|told| told.as_ref().map(|told| told.1.clone()).unwrap_or_default())}</title>
-            <circle class="node-halo" r=move || short(radius.get() + 9.0)></circle>
+            <title>{move || display.with(|display| display.as_ref().map(|display| display.1.clone()).unwrap_or_default())}</title>
+            <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
             <path class="node-disk" d=move || outline(state.get(), radius.get())></path>
-            <path class="replica-wait" d=wait></path>
+            <path class="replica-wait" d=timer_arc></path>
             <path class="replica-lease" d=lease></path>
-            <path class="replica-vote" d=tip></path>
-            <Show when=move || state.get() == State::Leader><path class="replica-crown" d=move || crown(radius.get())></path></Show>
-            <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", short((radius.get() * 0.66).clamp(7.0, 14.0)))>
-                {move || name.with(|name| word::short_name(name).to_owned())}
+            <path class="replica-vote" d=vote_arrow></path>
+            <Show when=move || state.get() == ReplicaState::Leader><path class="replica-crown" d=move || crown(radius.get())></path></Show>
+            <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px((radius.get() * 0.66).clamp(7.0, 14.0)))>
+                {move || name.with(|name| display::short_name(name).to_owned())}
             </text>
             {(!small).then(|| view! { <Gauge player=player id=id radius=radius /> })}
-            <Badge radius=radius sign=Memo::new(move |_| match state.get().sign() {
-                "" if told.with(|told| told.as_ref().is_some_and(|told| !told.0.ails.is_empty())) => "!",
+            <Badge radius=radius sign=Memo::new(move |_| match state.get().badge() {
+                "" if display.with(|display| display.as_ref().is_some_and(|display| !display.0.faults.is_empty())) => "!",
                 sign => sign,
             }) />
-            <Show when=move || roomy.get()>
+            <Show when=move || has_labels.get()>
                 <text
                     class="node-figure"
                     text-anchor=move || spot.get().map_or("start", |spot| spot.anchor)
-                    x=move || short(offset().x)
-                    y=move || short(offset().y)
+                    x=move || format_px(offset().x)
+                    y=move || format_px(offset().y)
                 >
                     <tspan>{move || format!("term {}", term.get())}</tspan>
-                    <tspan class="node-doing" x=move || short(offset().x) dy="1.25em">{words}</tspan>
-                    <tspan class="node-doing" x=move || short(offset().x) dy=move || clock().map(|_| "1.25em")>{clock}</tspan>
-                    <tspan class="node-ails" x=move || short(offset().x) dy="1.25em">{ails}</tspan>
+                    <tspan class="node-doing" x=move || format_px(offset().x) dy="1.25em">{words}</tspan>
+                    <tspan class="node-doing" x=move || format_px(offset().x) dy=move || clock().map(|_| "1.25em")>{clock}</tspan>
+                    <tspan class="node-ails" x=move || format_px(offset().x) dy="1.25em">{faults}</tspan>
                 </text>
             </Show>
         </g>

@@ -1,25 +1,25 @@
 //! Heat maps of load per shard or key range over time, with migrations and region boundaries.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::heat::{Area, Count, Map, Row};
+use shardlab_lab_shards::heat::{HeatArea, HeatCell, HeatMap, HeatRow};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Time;
-use shardlab_ui::views::chart::{Heat, HeatMap, Scale};
+use shardlab_ui::views::chart::{HeatMap, HeatMapData, HeatScale};
 use shardlab_ui::widgets::button::Button;
 
-use super::choice::{Choice, SelectionDetails, SelectionFrame};
+use super::selection::{HeatSelection, SelectionDetails, SelectionFrame};
 
-const COLUMNS: usize = 48;
-const ROWS: usize = 32;
+const MAX_COLUMNS: usize = 48;
+const MAX_ROWS: usize = 32;
 /// Width and height in SVG units.
-const CELL: (usize, usize) = (10, 12);
+const CELL_SIZE: (usize, usize) = (10, 12);
 /// Includes shade 0, for empty cells.
 const SHADES: u32 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum What {
+enum HeatMetric {
     All,
     Reads,
     Writes,
@@ -30,29 +30,29 @@ enum What {
     Failed,
 }
 
-const WHATS: [(What, &str); 8] = [
-    (What::All, "All"),
-    (What::Reads, "Reads"),
-    (What::Writes, "Writes"),
-    (What::Bytes, "Bytes"),
-    (What::Cpu, "CPU"),
-    (What::Latency, "Latency"),
-    (What::Queue, "Queue"),
-    (What::Failed, "Failed"),
+const METRICS: [(HeatMetric, &str); 8] = [
+    (HeatMetric::All, "All"),
+    (HeatMetric::Reads, "Reads"),
+    (HeatMetric::Writes, "Writes"),
+    (HeatMetric::Bytes, "Bytes"),
+    (HeatMetric::Cpu, "CPU"),
+    (HeatMetric::Latency, "Latency"),
+    (HeatMetric::Queue, "Queue"),
+    (HeatMetric::Failed, "Failed"),
 ];
 
-impl What {
+impl HeatMetric {
     /// Latency is a mean; queue is the total waiting time.
-    fn of(self, it: Count) -> u64 {
+    fn value(self, it: HeatCell) -> u64 {
         match self {
             Self::All => u64::from(it.reads) + u64::from(it.writes),
             Self::Reads => u64::from(it.reads),
             Self::Writes => u64::from(it.writes),
             Self::Bytes => it.bytes,
-            Self::Cpu => it.worked.0,
-            Self::Queue => it.waited.0,
+            Self::Cpu => it.service_time.0,
+            Self::Queue => it.wait_time.0,
             Self::Failed => u64::from(it.failed),
-            Self::Latency => it.took.0.checked_div(u64::from(it.answered)).unwrap_or(0),
+            Self::Latency => it.latency.0.checked_div(u64::from(it.completed)).unwrap_or(0),
         }
     }
 
@@ -69,8 +69,8 @@ impl What {
 }
 
 #[component]
-fn MetricButtons(what: RwSignal<What>) -> impl IntoView {
-    let buttons = WHATS.map(|(one, label)| {
+fn MetricButtons(what: RwSignal<HeatMetric>) -> impl IntoView {
+    let buttons = METRICS.map(|(one, label)| {
         view! {
             <Button label=label class="small" pressed=Memo::new(move |_| what.get() == one) on_press=move |()| what.set(one) />
         }
@@ -81,7 +81,7 @@ fn MetricButtons(what: RwSignal<What>) -> impl IntoView {
 /// The heat maps in the results.
 #[component]
 pub(crate) fn Charts(player: Player) -> impl IntoView {
-    let what = RwSignal::new(What::All);
+    let what = RwSignal::new(HeatMetric::All);
     let clusters = player.watch_text(view_model::clusters);
     view! {
         <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
@@ -91,12 +91,13 @@ pub(crate) fn Charts(player: Player) -> impl IntoView {
 }
 
 #[component]
-fn StoreChart(player: Player, cluster: usize, what: RwSignal<What>) -> impl IntoView {
+fn StoreChart(player: Player, cluster: usize, what: RwSignal<HeatMetric>) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
-    let map =
-        player.watch(move |session| view_model::heat_map(session, cluster, (COLUMNS, ROWS), None));
+    let map = player.watch(move |session| {
+        view_model::heat_map(session, cluster, (MAX_COLUMNS, MAX_ROWS), None)
+    });
     let heat = Memo::new(move |_| {
-        map.read().as_ref().map(|map| charted(map, what.get())).unwrap_or_default()
+        map.read().as_ref().map(|map| to_chart(map, what.get())).unwrap_or_default()
     });
     view! {
         <Show when=move || map.read().is_some()>
@@ -105,25 +106,26 @@ fn StoreChart(player: Player, cluster: usize, what: RwSignal<What>) -> impl Into
     }
 }
 
-fn charted(map: &Map, what: What) -> Heat {
-    let (unit, each) =
-        if what == What::Queue { ("waiting", map.stretch.0) } else { (what.unit(), 1) };
-    let row = |row: &Row| row.counts.iter().map(|it| what.of(*it).div_ceil(each)).collect();
-    let stretch = map.stretch.0 as f64;
-    Heat {
+fn to_chart(map: &HeatMap, what: HeatMetric) -> HeatMapData {
+    let (unit, divisor) =
+        if what == HeatMetric::Queue { ("waiting", map.bucket_width.0) } else { (what.unit(), 1) };
+    let row =
+        |row: &HeatRow| row.counts.iter().map(|it| what.value(*it).div_ceil(divisor)).collect();
+    let interval = map.bucket_width.0 as f64;
+    HeatMapData {
         title: "Shards, up to the moment shown",
         names: map.rows.iter().map(|row| row.name.clone()).collect(),
         rows: map.rows.iter().map(row).collect(),
-        stretch,
-        end: stretch * map.rows.first().map_or(0, |row| row.counts.len()) as f64,
-        scale: Scale { unit, rate: false, wide: true },
+        bucket_micros: interval,
+        end: interval * map.rows.first().map_or(0, |row| row.counts.len()) as f64,
+        scale: HeatScale { unit, per_second: false, log: true },
     }
 }
 
 /// The interactive heat maps beside the stage.
 #[component]
 pub(crate) fn HeatPanel(player: Player) -> impl IntoView {
-    let what = RwSignal::new(What::All);
+    let what = RwSignal::new(HeatMetric::All);
     let clusters = player.watch_text(view_model::clusters);
     view! {
         <MetricButtons what />
@@ -134,15 +136,15 @@ pub(crate) fn HeatPanel(player: Player) -> impl IntoView {
 }
 
 #[component]
-fn StoreHeat(player: Player, cluster: usize, what: RwSignal<What>) -> impl IntoView {
+fn StoreHeat(player: Player, cluster: usize, what: RwSignal<HeatMetric>) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
-    let zoom = RwSignal::new(None::<Area>);
+    let zoom = RwSignal::new(None::<HeatArea>);
     let map = player.watch(move |session| {
-        view_model::heat_map(session, cluster, (COLUMNS, ROWS), zoom.read().as_ref())
+        view_model::heat_map(session, cluster, (MAX_COLUMNS, MAX_ROWS), zoom.read().as_ref())
             .filter(|map| map.columns() > 0)
     });
-    let choice = Choice::new(player, cluster, map, zoom);
-    let label = |row: &Row| view! { <li>{row.name.clone()}</li> };
+    let choice = HeatSelection::new(player, cluster, map, zoom);
+    let label = |row: &HeatRow| view! { <li>{row.name.clone()}</li> };
     let fallback = || view! { <p class="quiet">"Nothing was read or written yet."</p> };
     view! {
         <Show when=move || map.read().is_some() fallback>
@@ -150,21 +152,21 @@ fn StoreHeat(player: Player, cluster: usize, what: RwSignal<What>) -> impl IntoV
                 {move || name.get().map(|name| view! { <b>{name}</b> })}
                 <div>
                     <ol aria-hidden="true">{move || map.read().iter().flat_map(|map| &map.rows).map(label).collect_view()}</ol>
-                    <SelectionFrame choice>{move || map.read().as_ref().map(|map| picture(map, what.get()))}</SelectionFrame>
+                    <SelectionFrame choice>{move || map.read().as_ref().map(|map| heat_svg(map, what.get()))}</SelectionFrame>
                 </div>
-                <figcaption>{move || map.read().as_ref().map(|map| said(map, what.get()))}</figcaption>
+                <figcaption>{move || map.read().as_ref().map(|map| caption(map, what.get()))}</figcaption>
             </figure>
         </Show>
         <SelectionDetails choice />
     }
 }
 
-fn picture(map: &Map, what: What) -> impl IntoView + use<> {
-    let most = map.rows.iter().flat_map(|row| &row.counts).map(|it| what.of(*it)).max();
-    let most = most.unwrap_or(0);
-    let (width, height) = (map.columns() * CELL.0, map.rows.len() * CELL.1);
+fn heat_svg(map: &HeatMap, what: HeatMetric) -> impl IntoView + use<> {
+    let max = map.rows.iter().flat_map(|row| &row.counts).map(|it| what.value(*it)).max();
+    let max = max.unwrap_or(0);
+    let (width, height) = (map.columns() * CELL_SIZE.0, map.rows.len() * CELL_SIZE.1);
     let shades = (1..SHADES).map(|shade| {
-        view! { <path class=format!("heat-{shade}") d=cells(map, what, most, shade)></path> }
+        view! { <path class=format!("heat-{shade}") d=cells(map, what, max, shade)></path> }
     });
     view! {
         <svg viewBox=format!("0 0 {width} {height}") preserveAspectRatio="none" aria-hidden="true">
@@ -175,26 +177,27 @@ fn picture(map: &Map, what: What) -> impl IntoView + use<> {
     }
 }
 
-fn across(map: &Map, at: Time) -> f64 {
-    (at.0 as f64 - map.from.0 as f64) * CELL.0 as f64 / map.stretch.0 as f64
+fn time_to_x(map: &HeatMap, at: Time) -> f64 {
+    (at.0 as f64 - map.from.0 as f64) * CELL_SIZE.0 as f64 / map.bucket_width.0 as f64
 }
 
 /// A logarithmic scale: each shade doubles the previous one.
-fn shade(count: u64, most: u64) -> u32 {
+fn shade(count: u64, max: u64) -> u32 {
     match count {
         0 => 0,
-        _ => (SHADES - 1).saturating_sub((most / count).ilog2()).max(1),
+        _ => (SHADES - 1).saturating_sub((max / count).ilog2()).max(1),
     }
 }
 
 /// The SVG path of all cells with one shade.
-fn cells(map: &Map, what: What, most: u64, wanted: u32) -> String {
+fn cells(map: &HeatMap, what: HeatMetric, max: u64, wanted: u32) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
         for (x, count) in row.counts.iter().enumerate() {
-            if shade(what.of(*count), most) == wanted {
-                let (left, top) = (x * CELL.0, y * CELL.1);
-                path += &format!("M{left} {top}h{}v{}h-{}z", CELL.0, CELL.1 - 1, CELL.0);
+            if shade(what.value(*count), max) == wanted {
+                let (left, top) = (x * CELL_SIZE.0, y * CELL_SIZE.1);
+                path +=
+                    &format!("M{left} {top}h{}v{}h-{}z", CELL_SIZE.0, CELL_SIZE.1 - 1, CELL_SIZE.0);
             }
         }
     }
@@ -202,74 +205,80 @@ fn cells(map: &Map, what: What, most: u64, wanted: u32) -> String {
 }
 
 /// A line for each move, where the new owner began to serve.
-fn moves(map: &Map) -> String {
+fn moves(map: &HeatMap) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
         for at in &row.moves {
-            let x = across(map, *at);
-            path += &format!("M{x:.1} {}v{}", y * CELL.1, CELL.1 - 1);
+            let x = time_to_x(map, *at);
+            path += &format!("M{x:.1} {}v{}", y * CELL_SIZE.1, CELL_SIZE.1 - 1);
         }
     }
     path
 }
 
 /// A line at each region's start key, for the lifetime of that boundary.
-fn edges(map: &Map, width: usize) -> String {
+fn edges(map: &HeatMap, width: usize) -> String {
     let mut path = String::new();
-    for edge in &map.edges {
-        let y = f64::from(edge.place) * CELL.1 as f64 / 1_000.0;
-        let end = edge.upto.map_or(width as f64, |upto| across(map, upto));
-        path += &format!("M{:.1} {y:.1}H{end:.1}", across(map, edge.from));
+    for edge in &map.boundaries {
+        let y = f64::from(edge.position) * CELL_SIZE.1 as f64 / 1_000.0;
+        let end = edge.until.map_or(width as f64, |upto| time_to_x(map, upto));
+        path += &format!("M{:.1} {y:.1}H{end:.1}", time_to_x(map, edge.from));
     }
     path
 }
 
-fn said(map: &Map, what: What) -> String {
-    let sum = |row: &Row| what.of(row.counts.iter().copied().fold(Count::default(), Count::and));
+fn caption(map: &HeatMap, what: HeatMetric) -> String {
+    let sum = |row: &HeatRow| {
+        what.value(row.counts.iter().copied().fold(HeatCell::default(), HeatCell::combine))
+    };
     let all: u64 = map.rows.iter().map(sum).sum();
-    let most = map.rows.iter().flat_map(|row| &row.counts).map(|it| what.of(*it)).max();
-    let (most, column) = (most.unwrap_or(0) as f64, unit::time(map.stretch.0 as f64));
+    let max = map.rows.iter().flat_map(|row| &row.counts).map(|it| what.value(*it)).max();
+    let (max, column) = (max.unwrap_or(0) as f64, unit::time(map.bucket_width.0 as f64));
     let Some(busiest) = map.rows.iter().max_by_key(|row| sum(row)) else { return String::new() };
-    if most == 0.0 && what == What::Cpu && map.overhead.0 == 0 {
+    if max == 0.0 && what == HeatMetric::Cpu && map.overhead.0 == 0 {
         return "Work takes no time here. A line such as \"node message 100us\" gives it a cost."
             .to_owned();
     }
-    if most == 0.0 {
+    if max == 0.0 {
         return format!("Every cell is empty. A column is {column}.");
     }
-    let (name, own) = (&busiest.name, sum(busiest));
-    let who = match (map.edges.is_empty(), what) {
-        (true, What::Latency) => format!("{name} answers slowest, in"),
-        (false, What::Latency) => format!("The keys from {name} on are answered slowest, in"),
+    let (name, busiest_total) = (&busiest.name, sum(busiest));
+    let subject = match (map.boundaries.is_empty(), what) {
+        (true, HeatMetric::Latency) => format!("{name} answers slowest, in"),
+        (false, HeatMetric::Latency) => format!("The keys from {name} on are answered slowest, in"),
         (true, _) => format!("{name} has"),
         (false, _) => format!("The keys from {name} on have"),
     };
-    let queue = |waited: f64| format!("{:.2} operations waiting", waited / map.stretch.0 as f64);
-    let much = match what {
-        What::Queue => format!(
+    let queue =
+        |waited: f64| format!("{:.2} operations waiting", waited / map.bucket_width.0 as f64);
+    let amount = match what {
+        HeatMetric::Queue => format!(
             "the longest queue: {} on average",
-            queue(own as f64 / busiest.counts.len() as f64)
+            queue(busiest_total as f64 / busiest.counts.len() as f64)
         ),
-        What::Latency => format!("{} on average", unit::amount(own as f64, what.unit())),
+        HeatMetric::Latency => {
+            format!("{} on average", unit::format_value(busiest_total as f64, what.unit()))
+        }
         _ => {
-            let share = unit::percent(own as f64 / all.max(1) as f64);
-            format!("{share} of {}", unit::amount(all as f64, what.unit()))
+            let share = unit::percent(busiest_total as f64 / all.max(1) as f64);
+            format!("{share} of {}", unit::format_value(all as f64, what.unit()))
         }
     };
-    let lines = match map.edges.len() {
+    let lines = match map.boundaries.len() {
         0 => "a line marks each move",
         _ => "a region begins at each line from left to right",
     };
-    let strongest = if what == What::Queue { queue(most) } else { unit::amount(most, what.unit()) };
+    let strongest =
+        if what == HeatMetric::Queue { queue(max) } else { unit::format_value(max, what.unit()) };
     let rest = match what {
-        What::Cpu => format!(
+        HeatMetric::Cpu => format!(
             " Heartbeats, acknowledgements and all else without a key took {} so far.",
             unit::time(map.overhead.0 as f64)
         ),
         _ => String::new(),
     };
     format!(
-        "{who} {much}.{rest} The strongest color stands for {strongest}, each fainter shade for half as much. A column is {column}; {lines}."
+        "{subject} {amount}.{rest} The strongest color stands for {strongest}, each fainter shade for half as much. A column is {column}; {lines}."
     )
 }
 
@@ -278,7 +287,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_shade_is_for_twice_as_much() {
+    fn shades_are_logarithmic() {
         let shades = [0, 1, 5, 10, 20, 40, 80].map(|count| shade(count, 80));
         assert_eq!(shades, [0, 1, 1, 2, 3, 4, 5]);
     }

@@ -1,27 +1,27 @@
 //! Lists shard configurations, newest first, with their reasons and migrations.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::fact::{MoveFact, StoreFact};
+use shardlab_lab_shards::fact::{MigrationView, ShardedStoreView};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::focus::focus;
 
-use super::word;
+use super::labels;
 
 #[component]
-pub(crate) fn History(player: Player) -> impl IntoView {
+pub(crate) fn ConfigurationHistory(player: Player) -> impl IntoView {
     let stores = player.watch(view_model::stores);
     let keys = Memo::new(move |_| {
         let stores = stores.read();
         let keys = stores.iter().enumerate().flat_map(|(index, store)| {
-            store.configurations.iter().map(move |it| (index, it.number))
+            store.configurations.iter().map(move |it| (index, it.epoch))
         });
         keys.collect::<Vec<_>>()
     });
     view! {
-        {move || word::best(&stores.read()).map(|text| view! { <p data-role="shards-best">{text}</p> })}
+        {move || labels::compare_strategies(&stores.read()).map(|text| view! { <p data-role="shards-best">{text}</p> })}
         <ol id="configurations" tabindex="-1" class="configurations" data-role="configurations">
             <For each=move || keys.get() key=|key| *key let((store, number))>
                 <Configuration player stores store number />
@@ -33,14 +33,14 @@ pub(crate) fn History(player: Player) -> impl IntoView {
 #[component]
 fn Configuration(
     player: Player,
-    stores: Memo<Vec<StoreFact>>,
+    stores: Memo<Vec<ShardedStoreView>>,
     store: usize,
     number: u32,
 ) -> impl IntoView {
     let entry = Memo::new(move |_| {
         let stores = stores.read();
         let store = stores.get(store)?;
-        let configuration = store.configurations.iter().find(|it| it.number == number)?;
+        let configuration = store.configurations.iter().find(|it| it.epoch == number)?;
         Some((store.name.clone(), configuration.clone()))
     });
     let heading = move || {
@@ -51,13 +51,13 @@ fn Configuration(
             player.seek(at);
         };
         Some(view! {
-            <b>{word::to_store(&store, &number.to_string())}</b>" "{configuration.reason}" "
-            <button type="button" class="link" on:click=seek>{unit::moment(at)}</button>
+            <b>{labels::scoped_statement(&store, &number.to_string())}</b>" "{configuration.reason}" "
+            <button type="button" class="link" on:click=seek>{unit::timestamp(at)}</button>
         })
     };
     let moves = move || {
         let (store, configuration) = entry.get()?;
-        Some(configuration.moves.iter().map(|it| row(player, &store, it)).collect_view())
+        Some(configuration.moves.iter().map(|it| migration_row(player, &store, it)).collect_view())
     };
     view! {
         <li data-role="configuration">
@@ -78,33 +78,35 @@ fn Configuration(
     }
 }
 
-fn row(player: Player, of: &str, fact: &MoveFact) -> impl IntoView + use<> {
-    let class = if word::orders(fact).is_empty() { "" } else { "waiting" };
-    let back =
-        fact.can_return.then(|| (format!("move {} to {}", fact.shard, fact.from), "Reverse"));
-    let orders =
-        word::orders(fact).iter().map(|(order, label)| (format!("{order} {}", fact.shard), *label));
-    let orders = orders.chain(back).map(|(order, label)| {
-        let order = word::to_store(of, &order);
+fn migration_row(player: Player, store: &str, migration: &MigrationView) -> impl IntoView + use<> {
+    let class = if labels::migration_commands(migration).is_empty() { "" } else { "waiting" };
+    let reverse = migration
+        .can_revert
+        .then(|| (format!("move {} to {}", migration.shard, migration.from), "Reverse"));
+    let commands = labels::migration_commands(migration)
+        .iter()
+        .map(|(command, label)| (format!("{command} {}", migration.shard), *label));
+    let commands = commands.chain(reverse).map(|(command, label)| {
+        let command = labels::scoped_statement(store, &command);
         let act = move |_| {
             // Move focus first, because this button is about to be removed.
             focus("configurations");
-            player.act(&order);
+            player.inject(&command);
         };
-        let said = format!("{label} the move of {}", fact.shard);
+        let said = format!("{label} the move of {}", migration.shard);
         view! { " "<button type="button" class="button small" data-role="move-order" aria-label=said on:click=act>{label}</button> }
     });
     view! {
         <tr class=class data-role="shard-move">
-            <th scope="row">{fact.shard.clone()}</th>
-            <td>{format!("{} → {}", fact.from, fact.to)}</td>
+            <th scope="row">{migration.shard.clone()}</th>
+            <td>{format!("{} → {}", migration.from, migration.to)}</td>
             <td>
-                {word::course(fact)}
-                {word::progress(fact).map(|said| view! { " "<small data-role="move-progress">{said}</small> })}
-                {orders.collect_view()}
+                {labels::migration_summary(migration)}
+                {labels::progress(migration).map(|said| view! { " "<small data-role="move-progress">{said}</small> })}
+                {commands.collect_view()}
             </td>
-            <td>{unit::time(fact.dark.0 as f64)}</td>
-            <td>{word::waits(fact)}</td>
+            <td>{unit::time(migration.downtime.0 as f64)}</td>
+            <td>{labels::waits(migration)}</td>
         </tr>
     }
 }

@@ -1,33 +1,33 @@
 //! Views of the sharding lab: replica groups, machines and configuration history.
 
-pub mod choice;
 pub mod heat;
 pub mod history;
+pub mod labels;
 pub mod monitor;
-pub mod wires;
-pub mod word;
+pub mod network;
+pub mod selection;
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_shards::fact::{GroupFact, MachineFact, StoreFact, Tile};
+use shardlab_lab_shards::fact::{ShardGroupView, ShardMachineView, ShardTile, ShardedStoreView};
 use shardlab_lab_shards::{Process, view_model};
-use shardlab_layout::yardstick::{ANSWERS, Yardstick};
-use shardlab_ui::lab::{Bench, Panel};
-use shardlab_ui::player::fact::{Form, Session};
-use shardlab_ui::player::{Chosen, Player};
+use shardlab_layout::yardstick::{ComparisonSpec, REQUEST_COMPARISON};
+use shardlab_ui::lab::{LabUi, Panel};
+use shardlab_ui::player::fact::{MessageClass, Session};
+use shardlab_ui::player::{Player, SelectedItem};
 
-pub const BENCH: Bench = Bench {
-    parties: Session::of::<Process>,
+pub const UI: LabUi = LabUi {
+    clusters: Session::clusters_of::<Process>,
     sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
     legend: &LEGEND,
     charts: |player| view! { <heat::Charts player /> }.into_any(),
-    courses: &["latency", "throughput", "failed"],
+    time_series: &["latency", "throughput", "failed"],
     panels: &[
         Panel {
             name: "configurations",
             title: "Configurations and moves",
             open: true,
-            view: |player, _| view! { <history::History player /> }.into_any(),
+            view: |player, _| view! { <history::ConfigurationHistory player /> }.into_any(),
         },
         Panel {
             name: "heat",
@@ -42,7 +42,7 @@ pub const BENCH: Bench = Bench {
             view: |player, _| view! { <monitor::Monitor player /> }.into_any(),
         },
     ],
-    until: &[
+    run_until_suggestions: &[
         "configured",
         "shard-sent",
         "shard-installed",
@@ -53,15 +53,15 @@ pub const BENCH: Bench = Bench {
         "adopted",
         "leader",
     ],
-    roles: &["leader", "candidate", "follower", "members"],
-    runs_on: true,
-    yardstick: Some(&MOVES),
-    first: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
-    ..Bench::PLAIN
+    event_kinds: &["leader", "candidate", "follower", "members"],
+    has_live_metrics: true,
+    comparison: Some(&MIGRATION_METRICS),
+    starter_line: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
+    ..LabUi::DEFAULT
 };
 
-const MOVES: Yardstick = Yardstick {
-    heads: &[
+const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
+    primary: &[
         ("dark-time", "dark shard"),
         ("key-dark", "dark key"),
         ("p99", "p99"),
@@ -69,16 +69,16 @@ const MOVES: Yardstick = Yardstick {
         ("shard-bytes", "copied"),
         ("turned-away", "refused"),
     ],
-    always: true,
-    ..ANSWERS
+    applies_without_workload: true,
+    ..REQUEST_COMPARISON
 };
 
-const LEGEND: [(Form, &str); 5] = [
-    (Form::Ask, "request"),
-    (Form::Tell, "response"),
-    (Form::Data, "entries"),
-    (Form::Rule, "configuration"),
-    (Form::Block, "a shard"),
+const LEGEND: [(MessageClass, &str); 5] = [
+    (MessageClass::Request, "request"),
+    (MessageClass::Response, "response"),
+    (MessageClass::Data, "entries"),
+    (MessageClass::Control, "configuration"),
+    (MessageClass::Bulk, "a shard"),
 ];
 
 #[component]
@@ -89,7 +89,7 @@ fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
     let machines = Memo::new(move |_| {
         store.read().as_ref().map(|store| store.machines.clone()).unwrap_or_default()
     });
-    let noun = Memo::new(move |_| store.read().as_ref().map_or("shard", word::shard));
+    let noun = Memo::new(move |_| store.read().as_ref().map_or("shard", labels::shard_noun));
     view! {
         <section class="sheet sharded" data-sheet="shards">
             {move || store.read().as_ref().map(|store| overview(player, cluster, store, small))}
@@ -104,7 +104,7 @@ fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
                     {move || machines.read().iter().map(|it| machine(player, it)).collect_view()}
                 </ul>
                 <p class="quiet">"A filled mark leads its group. Choose a "{noun}" to move it."</p>
-                <wires::Wires player cluster />
+                <network::NetworkDiagram player cluster />
             })}
         </section>
     }
@@ -113,39 +113,39 @@ fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
 fn overview(
     player: Player,
     cluster: usize,
-    fact: &StoreFact,
+    store: &ShardedStoreView,
     small: bool,
 ) -> impl IntoView + use<> {
-    let (class, status) = word::state(fact);
+    let (class, status) = labels::status(store);
     view! {
-        <h3>{word::title(fact)}</h3>
+        <h3>{labels::title(store)}</h3>
         <p class=format!("state {class}") data-role="shards-state">{status}</p>
-        {(!small).then(|| tools(player, cluster, fact))}
-        {(!small && !fact.reasons.is_empty()).then(|| view! {
+        {(!small).then(|| toolbar(player, cluster, store))}
+        {(!small && !store.reasons.is_empty()).then(|| view! {
             <ul class="reasons" aria-label="Why the controller leaves things as they are" data-role="shards-reasons">
-                {fact.reasons.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}
+                {store.reasons.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}
             </ul>
         })}
-        {(!small).then(|| view! { <h4>{format!("Groups of replicas, each with the {}s that it serves", word::shard(fact))}</h4> })}
+        {(!small).then(|| view! { <h4>{format!("Groups of replicas, each with the {}s that it serves", labels::shard_noun(store))}</h4> })}
     }
 }
 
-fn tools(player: Player, party: usize, fact: &StoreFact) -> impl IntoView + use<> {
+fn toolbar(player: Player, cluster: usize, store: &ShardedStoreView) -> impl IntoView + use<> {
     let add = move |_| {
-        let name = player.read(|session| session.next_name(Some(party)));
-        player.act(&format!("join {name}"));
+        let name = player.read(|session| session.next_node_name(Some(cluster)));
+        player.inject(&format!("join {name}"));
     };
-    let (order, label) = word::throttle(fact);
+    let (command, label) = labels::throttle(store);
     view! {
         <div class="button-row">
             <button type="button" class="button small" data-role="add-machine" on:click=add>"Add a machine with a group"</button>
-            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.act(&order)>{label}</button>
+            <button type="button" class="button small" data-role="throttle" on:click=move |_| player.inject(&command)>{label}</button>
         </div>
     }
 }
 
 /// The shard that is to be moved.
-type Picked = RwSignal<Option<String>>;
+type SelectedShard = RwSignal<Option<String>>;
 
 /// A group's button. Moving and leaving share one element, which keeps focus when the action changes.
 #[derive(Clone, PartialEq)]
@@ -156,21 +156,26 @@ struct GroupAction {
 }
 
 impl GroupAction {
-    fn new(store: &StoreFact, group: &GroupFact, picked: Option<String>) -> Option<Self> {
-        let shard = picked.filter(|shard| {
-            group.takes_part && group.tiles.iter().all(|tile| tile.shard != *shard)
-        });
+    fn new(
+        store: &ShardedStoreView,
+        group: &ShardGroupView,
+        picked: Option<String>,
+    ) -> Option<Self> {
+        let shard = picked
+            .filter(|shard| group.is_member && group.tiles.iter().all(|tile| tile.shard != *shard));
         let command = match &shard {
-            Some(shard) => word::to_store(&store.name, &format!("move {shard} to {}", group.name)),
-            None if word::may_leave(store, group) => {
-                format!("leave {}", word::of_store(store, &group.name))
+            Some(shard) => {
+                labels::scoped_statement(&store.name, &format!("move {shard} to {}", group.name))
+            }
+            None if labels::may_leave(store, group) => {
+                format!("leave {}", labels::qualified_group(store, &group.name))
             }
             None => return None,
         };
         Some(Self { command, shard })
     }
 
-    fn button(self, player: Player, group: &str, picked: Picked) -> impl IntoView + use<> {
+    fn button(self, player: Player, group: &str, picked: SelectedShard) -> impl IntoView + use<> {
         let (role, text, label) = match &self.shard {
             Some(shard) => ("move-shard", format!("Move {shard} here"), None),
             None => ("group-leave", "Leave".to_owned(), Some(format!("Let {group} leave"))),
@@ -179,7 +184,7 @@ impl GroupAction {
             if self.shard.is_some() {
                 picked.set(None);
             }
-            player.act(&self.command);
+            player.inject(&self.command);
         };
         view! { <button type="button" class="button small" data-role=role aria-label=label on:click=on_click>{text}</button> }
     }
@@ -189,9 +194,9 @@ impl GroupAction {
 #[component]
 fn Group(
     player: Player,
-    store: Memo<Option<StoreFact>>,
+    store: Memo<Option<ShardedStoreView>>,
     index: usize,
-    picked: Picked,
+    picked: SelectedShard,
     small: bool,
 ) -> impl IntoView {
     let state = Memo::new(move |_| {
@@ -205,37 +210,37 @@ fn Group(
 
 fn group_view(
     player: Player,
-    fact: &GroupFact,
+    group: &ShardGroupView,
     action: Option<GroupAction>,
-    picked: Picked,
+    picked: SelectedShard,
     small: bool,
 ) -> impl IntoView + use<> {
-    let button = action.map(|action| action.button(player, &fact.name, picked));
-    let tiles = fact.tiles.iter().map(|it| tile(it, picked, small));
+    let button = action.map(|action| action.button(player, &group.name, picked));
+    let tiles = group.tiles.iter().map(|it| tile(it, picked, small));
     view! {
-        <li data-role="shard-group" data-group=fact.name.clone() class:gone=!fact.takes_part>
-            <b>{fact.name.clone()}</b>
-            {(!small).then(|| view! { <small>{word::group(fact)}</small> })}
+        <li data-role="shard-group" data-group=group.name.clone() class:gone=!group.is_member>
+            <b>{group.name.clone()}</b>
+            {(!small).then(|| view! { <small>{labels::group(group)}</small> })}
             <span class="tiles">{tiles.collect_view()}{button}</span>
         </li>
     }
 }
 
-fn tile(fact: &Tile, picked: Picked, small: bool) -> impl IntoView + use<> {
-    let (class, said) = word::tile(fact);
+fn tile(fact: &ShardTile, picked: SelectedShard, small: bool) -> impl IntoView + use<> {
+    let (class, label) = labels::tile(fact);
     let class = format!("tile {class}");
     let shard = fact.shard.clone();
-    let words = view! {
+    let content = view! {
         {shard.clone()}
-        {word::way(fact).map(|way| view! { <small>{way}</small> })}
-        {fact.region.as_ref().filter(|_| !small).map(word::region).map(|(keys, weight)| view! {
+        {labels::migration_hint(fact).map(|way| view! { <small>{way}</small> })}
+        {fact.region.as_ref().filter(|_| !small).map(labels::region).map(|(keys, weight)| view! {
             <small data-role="region">{keys}<br/>{weight}</small>
         })}
-        {word::locks(fact).map(|locks| view! { <small class="locks" data-role="locks">{locks}</small> })}
-        <span class="hidden-words">{said.clone()}</span>
+        {labels::locks(fact).map(|locks| view! { <small class="locks" data-role="locks">{locks}</small> })}
+        <span class="hidden-words">{label.clone()}</span>
     };
     if small {
-        return Either::Left(view! { <span class=class title=said>{words}</span> });
+        return Either::Left(view! { <span class=class title=label>{content}</span> });
     }
     let is_picked = picked.with(|it| it.as_ref() == Some(&shard));
     let pick = {
@@ -246,29 +251,29 @@ fn tile(fact: &Tile, picked: Picked, small: bool) -> impl IntoView + use<> {
         }
     };
     Either::Right(view! {
-        <button type="button" class=class data-role="shard" data-shard=shard title=said aria-pressed=is_picked.to_string() on:click=pick>{words}</button>
+        <button type="button" class=class data-role="shard" data-shard=shard title=label aria-pressed=is_picked.to_string() on:click=pick>{content}</button>
     })
 }
 
-fn machine(player: Player, fact: &MachineFact) -> impl IntoView + use<> {
+fn machine(player: Player, fact: &ShardMachineView) -> impl IntoView + use<> {
     let name = fact.name.clone();
     let choose = move |event: web_sys::MouseEvent| {
         event.stop_propagation();
-        player.choose(Chosen::Node(name.clone()), false);
+        player.select(SelectedItem::Node(name.clone()), false);
     };
     let replicas = fact.replicas.iter().map(|it| {
-        let group = if fact.controls { "controller".to_owned() } else { it.group.clone() };
-        view! { <span class="replica" class:leads=it.leads>{group}{it.leads.then(|| view! { <span class="hidden-words">" leads"</span> })}</span> }
+        let group = if fact.is_controller { "controller".to_owned() } else { it.group.clone() };
+        view! { <span class="replica" class:leads=it.is_leader>{group}{it.is_leader.then(|| view! { <span class="hidden-words">" leads"</span> })}</span> }
     });
     let drain = fact.is_drained.map(|is_drained| {
-        let (order, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
-        let (order, said) = (format!("{order} {}", fact.name), format!("{label} {}", fact.name));
-        view! { <button type="button" class="button small" data-role="drain" aria-label=said on:click=move |_| player.act(&order)>{label}</button> }
+        let (command, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
+        let (command, said) = (format!("{command} {}", fact.name), format!("{label} {}", fact.name));
+        view! { <button type="button" class="button small" data-role="drain" aria-label=said on:click=move |_| player.inject(&command)>{label}</button> }
     });
     view! {
         <li>
             <button type="button" class="machine" class:off=!fact.is_up data-role="machine" data-node=fact.name.clone()
-                title=word::machine(fact) on:click=choose>
+                title=labels::machine(fact) on:click=choose>
                 <b>{fact.name.clone()}</b>
                 {(!fact.is_up).then(|| view! { <small>"off"</small> })}
                 {(fact.is_drained == Some(true)).then(|| view! { <small>"drained"</small> })}

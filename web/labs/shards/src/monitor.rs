@@ -1,13 +1,13 @@
 //! The monitoring panel: gauges, their history and thresholds, and recent alerts.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::monitor::{COPIES, GAUGES, Reading, alerts};
+use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE, alerts};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Tables;
 
-const LISTED: usize = 8;
+const MAX_ALERTS: usize = 8;
 
 #[component]
 pub(crate) fn Monitor(player: Player) -> impl IntoView {
@@ -38,53 +38,54 @@ fn Gauges(player: Player, cluster: usize) -> impl IntoView {
     }
 }
 
-fn gauge_rows(readings: &[Reading]) -> impl IntoView + use<> {
+fn gauge_rows(readings: &[GaugeSample]) -> impl IntoView + use<> {
     let last = readings.last().copied().unwrap_or_default();
     let rows = GAUGES.iter().enumerate().map(|(at, gauge)| {
         let limit = match at {
-            COPIES => "alerts if unthrottled in a busy time".to_owned(),
-            _ => format!("alerts above {}", (gauge.number)(gauge.limit).shown()),
+            MIGRATION_RATE => "alerts if unthrottled in a busy time".to_owned(),
+            _ => format!("alerts above {}", (gauge.to_number)(gauge.threshold).format()),
         };
-        let value = (gauge.number)(last.values[at]).shown();
+        let value = (gauge.to_number)(last.values[at]).format();
         view! {
-            <tr class=last.alerts(at).then_some("fault") data-role="gauge">
+            <tr class=last.is_alerting(at).then_some("fault") data-role="gauge">
                 <th scope="row">{gauge.name}<br/><small>{limit}</small></th>
-                <td>{course(readings, at)}</td>
-                <td>{value}{last.alerts(at).then(|| view! { <br/><b>"alert"</b> })}</td>
+                <td>{sparkline(readings, at)}</td>
+                <td>{value}{last.is_alerting(at).then(|| view! { <br/><b>"alert"</b> })}</td>
             </tr>
         }
     });
     rows.collect_view()
 }
 
-fn alert_items(player: Player, readings: &[Reading]) -> impl IntoView + use<> {
-    let items = alerts(readings).into_iter().rev().take(LISTED).map(|alert| {
+fn alert_items(player: Player, readings: &[GaugeSample]) -> impl IntoView + use<> {
+    let items = alerts(readings).into_iter().rev().take(MAX_ALERTS).map(|alert| {
         let at = alert.at.0;
-        let go = move |_| {
+        let seek = move |_| {
             player.pause();
             player.seek(at);
         };
-        view! { <li><button type="button" class="link" on:click=go>{unit::moment(at)}</button>" "{alert.text}</li> }
+        view! { <li><button type="button" class="link" on:click=seek>{unit::timestamp(at)}</button>" "{alert.text}</li> }
     });
     items.collect_view()
 }
 
 /// A bar for each second, and the threshold as a line.
-fn course(readings: &[Reading], at: usize) -> impl IntoView + use<> {
+fn sparkline(readings: &[GaugeSample], at: usize) -> impl IntoView + use<> {
     let (gauge, count) = (&GAUGES[at], readings.len());
-    let most = readings.iter().map(|it| it.values[at]).max().unwrap_or(0);
-    let height = |value: i64| (value as f64 * 100.0 / most.max(gauge.limit).max(1) as f64) as u64;
+    let max = readings.iter().map(|it| it.values[at]).max().unwrap_or(0);
+    let height =
+        |value: i64| (value as f64 * 100.0 / max.max(gauge.threshold).max(1) as f64) as u64;
     let mut bars = [String::new(), String::new()];
     for (second, it) in readings.iter().enumerate() {
-        bars[usize::from(it.alerts(at))] +=
+        bars[usize::from(it.is_alerting(at))] +=
             &format!("M{second} 100v-{}h.9V100z", height(it.values[at]));
     }
-    let [calm, alert] = bars;
+    let [normal, alert] = bars;
     view! {
-        <svg viewBox=format!("0 0 {count} 100") preserveAspectRatio="none" role="img" aria-label=format!("at most {}", (gauge.number)(most).shown())>
-            <path d=calm></path>
+        <svg viewBox=format!("0 0 {count} 100") preserveAspectRatio="none" role="img" aria-label=format!("at most {}", (gauge.to_number)(max).format())>
+            <path d=normal></path>
             <path class="above" d=alert></path>
-            <path class="limit" d=format!("M0 {}h{count}", 100 - height(gauge.limit))></path>
+            <path class="limit" d=format!("M0 {}h{count}", 100 - height(gauge.threshold))></path>
         </svg>
     }
 }

@@ -2,15 +2,15 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_sql::cost::Share;
-use shardlab_lab_sql::show::{FORCED, PlanLine, StatementFact};
+use shardlab_lab_sql::cost::CostEntry;
+use shardlab_lab_sql::statement_view::{FORCED_PLAN_CLIENT, PlanLine, StatementView};
 use shardlab_lab_sql::view_model::{self, Baseline, CostComparison};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use wasm_bindgen::JsCast;
 use web_sys::{Element, HtmlElement, MouseEvent};
 
-use super::ask;
+use super::editor;
 
 fn cells(texts: &[String]) -> impl IntoView + use<> {
     texts.iter().map(|it| view! { <td>{it.clone()}</td> }).collect_view()
@@ -19,7 +19,7 @@ fn cells(texts: &[String]) -> impl IntoView + use<> {
 /// The plan of a statement, optionally compared with another execution. The default baseline is the latest execution of
 /// the same query with a different plan.
 #[component]
-pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementFact>>) -> impl IntoView {
+pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
     let seq = Memo::new(move |_| statement.read().as_ref().map(|it| it.event.0));
     let baselines = player.watch(move |session| {
         seq.get().map(|seq| view_model::baselines(session, seq)).unwrap_or_default()
@@ -89,8 +89,8 @@ fn Table(
 fn PlanTable(
     player: Player,
     #[prop(into)] title: Signal<String>,
-    statement: Memo<Option<StatementFact>>,
-    other: Memo<Option<StatementFact>>,
+    statement: Memo<Option<StatementView>>,
+    other: Memo<Option<StatementView>>,
 ) -> impl IntoView {
     // Either memo may derive from the other. An effect that reads the derived one first can miss an update; a memo cannot.
     let plans = Memo::new(move |_| Some((statement.get()?, other.get())));
@@ -103,10 +103,11 @@ fn PlanTable(
 
 fn plan_rows(
     player: Player,
-    fact: &StatementFact,
-    other: Option<&StatementFact>,
+    statement: &StatementView,
+    other: Option<&StatementView>,
 ) -> impl IntoView + use<> {
-    let most = fact.plan.iter().filter_map(|it| it.share).map(|it| it.bytes).max().unwrap_or(0);
+    let max_bytes =
+        statement.plan.iter().filter_map(|it| it.cost).map(|it| it.bytes).max().unwrap_or(0);
     let line = |line: &PlanLine| {
         let is_new = other.is_some_and(|it| it.plan.iter().all(|it| it.text != line.text));
         let text = line.text.clone();
@@ -115,46 +116,46 @@ fn plan_rows(
         } else {
             Either::Right(text)
         };
-        let force = line.rejected.filter(|_| fact.is_repeatable).map(|word| {
-            let text = format!("set join_strategy = {word};\n{}", fact.text);
+        let force = line.rejected.filter(|_| statement.is_repeatable).map(|strategy| {
+            let text = format!("set join_strategy = {strategy};\n{}", statement.text);
             let force = move |event: MouseEvent| {
                 // Move focus first, because this button is removed with its plan.
                 let button = event.target().map(JsCast::unchecked_into::<Element>);
                 if let Some(sheet) = button.and_then(|it| it.closest(".sheet").ok()?) {
                     let _ = sheet.unchecked_into::<HtmlElement>().focus();
                 }
-                ask::run(player, FORCED, &text);
+                editor::run(player, FORCED_PLAN_CLIENT, &text);
                 player.run_until("forced, after row", &[]);
             };
-            view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force the cheapest {word}")}</button> }
+            view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force the cheapest {strategy}")}</button> }
         });
-        let (mut figures, mut flow) = (<[String; 4]>::default(), 0);
-        let text = match line.share {
+        let (mut metrics, mut flow) = (<[String; 4]>::default(), 0);
+        let text = match line.cost {
             Some(it) => {
-                let rows = line.parts.iter().map(|part| part.rows).sum();
-                figures = [
-                    unit::grouped(line.estimate),
-                    unit::grouped(rows),
+                let rows = line.shard_costs.iter().map(|part| part.rows).sum();
+                metrics = [
+                    unit::with_commas(line.estimated_rows),
+                    unit::with_commas(rows),
                     unit::bytes(it.bytes as f64),
-                    unit::time(it.took.0 as f64),
+                    unit::time(it.latency.0 as f64),
                 ];
-                flow = it.bytes * 100 / most.max(1);
+                flow = it.bytes * 100 / max_bytes.max(1);
                 Either::Left(
-                    view! { <details><summary>{text}</summary><ul>{line.parts.iter().map(part).collect_view()}</ul></details> },
+                    view! { <details><summary>{text}</summary><ul>{line.shard_costs.iter().map(shard_stats).collect_view()}</ul></details> },
                 )
             }
             None => Either::Right(text),
         };
         let (depth, flow) = (line.depth.min(12).to_string(), format!("{flow}%"));
-        view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--flow", flow)>{text}{force}</th>{cells(&figures)}</tr> }
+        view! { <tr class=line.rejected.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--flow", flow)>{text}{force}</th>{cells(&metrics)}</tr> }
     };
-    fact.plan.iter().map(line).collect_view()
+    statement.plan.iter().map(line).collect_view()
 }
 
-fn part(it: &Share) -> impl IntoView + use<> {
-    let (read, gave, took) =
-        (unit::rows(it.work), unit::grouped(it.rows), unit::time(it.took.0 as f64));
-    view! { <li>{format!("n{} read {read} and gave {gave}, in {took}", it.at + 1)}</li> }
+fn shard_stats(it: &CostEntry) -> impl IntoView + use<> {
+    let (read, returned, elapsed) =
+        (unit::rows(it.rows_scanned), unit::with_commas(it.rows), unit::time(it.latency.0 as f64));
+    view! { <li>{format!("n{} read {read} and gave {returned}, in {elapsed}", it.index + 1)}</li> }
 }
 
 /// Query costs before and after. Changes of more than 10% are highlighted.

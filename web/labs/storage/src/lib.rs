@@ -1,26 +1,26 @@
 //! Views of the storage lab: engine structure, and measured versus expected amplification.
 
-pub mod levels;
-pub mod pages;
-pub mod word;
+pub mod btree;
+pub mod labels;
+pub mod lsm;
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_storage::fact::{EngineFact, Shape};
+use shardlab_lab_storage::fact::{EngineLayout, EngineView};
 use shardlab_lab_storage::{Process, view_model};
-use shardlab_ui::lab::Bench;
+use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Session;
 use shardlab_ui::views::chart::Tables;
 
-pub const BENCH: Bench = Bench {
-    parties: Session::of::<Process>,
+pub const UI: LabUi = LabUi {
+    clusters: Session::clusters_of::<Process>,
     sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
-    courses: &["write-amplification", "space-amplification", "read-amplification"],
-    until: &["stalled", "merged", "checkpointed", "flushed"],
-    runs_on: true,
-    first: "engine a: lsm levelled, 10000 keys, 8 workers, reads 50%",
-    ..Bench::PLAIN
+    time_series: &["write-amplification", "space-amplification", "read-amplification"],
+    run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
+    has_live_metrics: true,
+    starter_line: "engine a: lsm levelled, 10000 keys, 8 workers, reads 50%",
+    ..LabUi::DEFAULT
 };
 
 #[component]
@@ -41,30 +41,32 @@ fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
     }
 }
 
-fn overview(fact: &EngineFact, small: bool) -> impl IntoView + use<> {
-    let (class, status) = word::state(fact);
-    let (drawing, legend) = match &fact.shape {
-        Some(Shape::Lsm(lsm)) => (Some(Either::Left(levels::drawing(lsm, fact.log))), levels::KEY),
-        Some(Shape::Btree(tree)) => {
-            (Some(Either::Right(pages::drawing(tree, fact.log))), pages::KEY)
+fn overview(engine: &EngineView, small: bool) -> impl IntoView + use<> {
+    let (class, status) = labels::status(engine);
+    let (drawing, legend) = match &engine.layout {
+        Some(EngineLayout::Lsm(lsm)) => {
+            (Some(Either::Left(lsm::diagram(lsm, engine.wal_bytes))), lsm::LEGEND)
+        }
+        Some(EngineLayout::Btree(tree)) => {
+            (Some(Either::Right(btree::diagram(tree, engine.wal_bytes))), btree::LEGEND)
         }
         None => (None, &[][..]),
     };
     let legend = legend.iter().map(|(class, label)| view! { <li class=*class>{*label}</li> });
     view! {
-        <h3>{word::title(fact)}</h3>
+        <h3>{labels::title(engine)}</h3>
         <p class=format!("state {class}") data-role="engine-state">{status}</p>
         {drawing}
-        {fact.versions.filter(|_| !small).map(|(kept, behind)| view! {
-            <p data-role="engine-versions">{format!("Versions kept: {kept}. Writes above the watermark: {behind}.")}</p>
+        {engine.versions.filter(|_| !small).map(|(retained, behind)| view! {
+            <p data-role="engine-versions">{format!("Versions kept: {retained}. Writes above the watermark: {behind}.")}</p>
         })}
         {(!small).then(|| view! { <ul class="engine-key" aria-label="What the drawing shows">{legend.collect_view()}</ul> })}
     }
 }
 
-fn cost_rows(fact: &EngineFact) -> impl IntoView + use<> {
-    let rows = word::COSTS.iter().enumerate().map(|(index, (name, description))| {
-        let (measured, expected) = word::cost(fact, index);
+fn cost_rows(engine: &EngineView) -> impl IntoView + use<> {
+    let rows = labels::AMPLIFICATIONS.iter().enumerate().map(|(index, (name, description))| {
+        let (measured, expected) = labels::amplification(engine, index);
         view! { <tr><th scope="row" title=*description>{*name}</th><td>{measured}</td><td>{expected}</td></tr> }
     });
     rows.collect_view()
@@ -72,21 +74,21 @@ fn cost_rows(fact: &EngineFact) -> impl IntoView + use<> {
 
 /// A labelled bar filled to `part / total`.
 pub(crate) fn bar(
-    at: u32,
+    y: u32,
     name: &str,
-    (part, all): (u64, u64),
+    (part, total): (u64, u64),
     class: &str,
-    said: String,
+    label: String,
 ) -> impl IntoView + use<> {
-    let width = word::of(part, all, WIDTH);
+    let width = labels::scaled_width(part, total, BAR_WIDTH);
     view! {
-        <text x="0" y=at + 13>{name.to_owned()}</text>
-        <rect class="bed" x=LEFT y=at width=WIDTH height="18" rx="2"></rect>
-        <rect class=class.to_owned() x=LEFT y=at width=width height="18" rx="2"></rect>
-        <text class="said" x=LEFT + WIDTH + 6 y=at + 13>{said}</text>
+        <text x="0" y=y + 13>{name.to_owned()}</text>
+        <rect class="bed" x=BAR_LEFT y=y width=BAR_WIDTH height="18" rx="2"></rect>
+        <rect class=class.to_owned() x=BAR_LEFT y=y width=width height="18" rx="2"></rect>
+        <text class="said" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 13>{label}</text>
     }
 }
 
-pub(crate) const LEFT: u32 = 62;
-pub(crate) const WIDTH: u32 = 220;
-pub(crate) const ALL: u32 = 400;
+pub(crate) const BAR_LEFT: u32 = 62;
+pub(crate) const BAR_WIDTH: u32 = 220;
+pub(crate) const DIAGRAM_WIDTH: u32 = 400;

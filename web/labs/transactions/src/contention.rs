@@ -7,29 +7,29 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::fact::Edit;
 use web_sys::Event;
 
-struct Scale {
-    word: &'static str,
+struct SliderSpec {
+    keyword: &'static str,
     stops: &'static [u32],
-    shown: fn(u32) -> String,
+    format: fn(u32) -> String,
     write: fn(Player, u32),
 }
 
-const ROWS: Scale = Scale {
-    word: "rows",
+const ROWS: SliderSpec = SliderSpec {
+    keyword: "rows",
     stops: &[1, 2, 4, 8, 16, 32, 64, 100, 200, 400],
-    shown: |rows| rows.to_string(),
+    format: |rows| rows.to_string(),
     write: |player, rows| player.rewrite(&Edit::Option("database", "rows", rows)),
 };
 
-const ZIPF: Scale = Scale {
-    word: "zipf",
+const ZIPF: SliderSpec = SliderSpec {
+    keyword: "zipf",
     stops: &[0, 500, 800, 1_000, 1_200, 1_500, 2_000, 3_000, 5_000],
-    shown: exponent,
+    format: exponent,
     write: |player, zipf| player.rewrite(&Edit::Amount("database", "zipf", &exponent(zipf))),
 };
 
 fn exponent(thousandths: u32) -> String {
-    unit::digits(f64::from(thousandths) / 1e3)
+    unit::significant(f64::from(thousandths) / 1e3)
 }
 
 /// A slider is shown only if the scenario sets its option.
@@ -46,25 +46,25 @@ pub(crate) fn Sliders(player: Player) -> impl IntoView {
 }
 
 #[component]
-fn Slider(player: Player, scale: &'static Scale, written: Memo<Option<u32>>) -> impl IntoView {
+fn Slider(player: Player, scale: &'static SliderSpec, written: Memo<Option<u32>>) -> impl IntoView {
     let (dragged, last) = (RwSignal::new(None), scale.stops.len() - 1);
-    let now = move || dragged.get().or(written.get()).unwrap_or(0);
+    let value = move || dragged.get().or(written.get()).unwrap_or(0);
     let position =
-        move || scale.stops.iter().position(|it| *it >= now()).unwrap_or(last).to_string();
+        move || scale.stops.iter().position(|it| *it >= value()).unwrap_or(last).to_string();
     let read =
         move |event: &Event| scale.stops[event_target_value(event).parse().unwrap_or(0).min(last)];
     view! {
         <label class:absent=move || written.get().is_none()>
-            {scale.word}
-            <input type="range" data-role=scale.word min="0" max=last.to_string() step="1"
+            {scale.keyword}
+            <input type="range" data-role=scale.keyword min="0" max=last.to_string() step="1"
                 prop:value=position
-                aria-valuetext=move || (scale.shown)(now())
+                aria-valuetext=move || (scale.format)(value())
                 on:input=move |event: Event| dragged.set(Some(read(&event)))
                 on:change=move |event: Event| {
                     dragged.set(None);
                     (scale.write)(player, read(&event));
                 } />
-            <span aria-hidden="true">{move || (scale.shown)(now())}</span>
+            <span aria-hidden="true">{move || (scale.format)(value())}</span>
         </label>
     }
 }

@@ -4,17 +4,17 @@
 use leptos::html;
 use leptos::prelude::*;
 use shardlab_lab_transactions::columns;
-use shardlab_lab_transactions::fact::DatabaseFact;
+use shardlab_lab_transactions::fact::DatabaseView;
 use shardlab_lab_transactions::hermitage::{self, ANOMALIES};
 use shardlab_lab_transactions::level::LEVELS;
-use shardlab_lab_transactions::outcome::Outcome;
+use shardlab_lab_transactions::outcome::InterleavingOutcome;
 use shardlab_lab_transactions::view_model;
 use shardlab_runtime::lab::Registry;
+use shardlab_ui::player::encode_link;
 use shardlab_ui::player::fact::Session;
-use shardlab_ui::player::link_of;
 use shardlab_ui::views::chart::Tables;
 
-use super::{orders, word};
+use super::{interleavings, labels};
 
 /// Used when nothing is pasted.
 const EXAMPLE: &str = "x = 10\nalice        | bob\nread x       | read x\nwrite x = 11 | write x = 12\ncommit       | commit";
@@ -22,8 +22,8 @@ const EXAMPLE: &str = "x = 10\nalice        | bob\nread x       | read x\nwrite 
 #[derive(Clone)]
 struct Cell {
     class: &'static str,
-    said: String,
-    beside: String,
+    label: String,
+    note: String,
     href: String,
 }
 
@@ -32,10 +32,10 @@ struct Table {
     /// The pasted sessions; `None` for Hermitage.
     pasted: Option<String>,
     rows: Vec<Vec<Cell>>,
-    problem: String,
+    error: String,
 }
 
-fn played(labs: Registry, text: &str) -> Option<DatabaseFact> {
+fn run_scenario(labs: Registry, text: &str) -> Option<DatabaseView> {
     let mut session = Session::open(labs, text);
     while !session.compute(10_000) {}
     session.seek(session.end());
@@ -46,36 +46,36 @@ impl Table {
     /// Computes the next level's row; `None` when finished or on failure.
     fn advance(&mut self, labs: Registry) -> Option<()> {
         let (_, level, _) = *LEVELS.get(self.rows.len())?;
-        let href = |text: &str| format!("#{}", link_of(text));
+        let href = |text: &str| format!("#{}", encode_link(text));
         if let Some(pasted) = &self.pasted {
-            let (rows, steps) = columns::read(pasted);
+            let (rows, steps) = columns::parse(pasted);
             let text = hermitage::scenario(level, rows, &steps);
-            let wrong =
+            let diagnostic =
                 Session::open(labs, &text).diagnostics().first().map(|it| it.message.clone());
-            if wrong.is_some() || steps.is_empty() {
-                self.problem =
-                    wrong.unwrap_or_else(|| "There is no step in it, such as: read x".to_owned());
+            if diagnostic.is_some() || steps.is_empty() {
+                self.error = diagnostic
+                    .unwrap_or_else(|| "There is no step in it, such as: read x".to_owned());
                 return None;
             }
-            let fact = played(labs, &text)?;
-            let outcome = Outcome::of(&fact);
+            let db = run_scenario(labs, &text)?;
+            let outcome = InterleavingOutcome::new(&db);
             self.rows.push(vec![Cell {
-                class: orders::ink(&outcome),
-                said: outcome.text(),
-                beside: word::price(&fact),
+                class: interleavings::outcome_class(&outcome),
+                label: outcome.text(),
+                note: labels::contention_summary(&db),
                 href: href(&text),
             }]);
             return Some(());
         }
         let cells = (0..ANOMALIES.len()).map(|column| {
-            let cell = hermitage::cell(level, column, |text| played(labs, text))?;
+            let cell = hermitage::cell(level, column, |text| run_scenario(labs, text))?;
             let class = match cell.mark {
                 hermitage::Prevented::Always => "good",
                 hermitage::Prevented::Sometimes => "waiting",
                 hermitage::Prevented::Never => "fault",
             };
-            let beside = cell.published.map(|mark| format!("({mark})")).unwrap_or_default();
-            Some(Cell { class, said: cell.mark.sign().to_owned(), beside, href: href(&cell.text) })
+            let note = cell.published.map(|mark| format!("({mark})")).unwrap_or_default();
+            Some(Cell { class, label: cell.mark.symbol().to_owned(), note, href: href(&cell.text) })
         });
         self.rows.push(cells.collect::<Option<_>>()?);
         Some(())
@@ -90,17 +90,17 @@ fn compute_rows(labs: Registry, table: RwSignal<Table>) {
 }
 
 #[component]
-pub(crate) fn Levels(labs: Registry) -> impl IntoView {
-    let (shown, area) = (RwSignal::new(Table::default()), NodeRef::<html::Textarea>::new());
+pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
+    let (results, area) = (RwSignal::new(Table::default()), NodeRef::<html::Textarea>::new());
     let start = move |pasted: Option<String>| {
-        shown.set(Table { pasted, ..Table::default() });
-        compute_rows(labs, shown);
+        results.set(Table { pasted, ..Table::default() });
+        compute_rows(labs, results);
     };
-    let own = move |_| {
+    let run_pasted = move |_| {
         let text = area.get_untracked().map(|area| area.value());
         start(text.filter(|text| !text.trim().is_empty()).or_else(|| Some(EXAMPLE.to_owned())));
     };
-    let error = move || view! { <p class="state fault" role="status">{move || shown.read().problem.clone()}</p> };
+    let error = move || view! { <p class="state fault" role="status">{move || results.read().error.clone()}</p> };
     view! {
         <section class="sheet interleaving" data-sheet="levels">
             <details>
@@ -108,13 +108,13 @@ pub(crate) fn Levels(labs: Registry) -> impl IntoView {
                 <textarea class="field pasted" rows="5" spellcheck="false" aria-label="Sessions as columns" data-role="levels-pasted"
                     placeholder=EXAMPLE node_ref=area></textarea>
                 <div class="button-row">
-                    <button type="button" class="button small" data-role="levels-start" on:click=own>"Run these sessions"</button>
+                    <button type="button" class="button small" data-role="levels-start" on:click=run_pasted>"Run these sessions"</button>
                     <button type="button" class="button small" data-role="hermitage-start" on:click=move |_| start(None)>"Compute the Hermitage table"</button>
                 </div>
-                <Show when=move || !shown.read().rows.is_empty() fallback=error>
-                    {move || shown.read().pasted.is_none().then(legend)}
+                <Show when=move || !results.read().rows.is_empty() fallback=error>
+                    {move || results.read().pasted.is_none().then(legend)}
                     <Tables title="Levels">
-                        <table class="metrics" data-role="levels">{move || shown.with(table)}</table>
+                        <table class="metrics" data-role="levels">{move || results.with(table)}</table>
                     </Tables>
                 </Show>
             </details>
@@ -125,7 +125,9 @@ pub(crate) fn Levels(labs: Registry) -> impl IntoView {
 fn legend() -> impl IntoView {
     let mut text = "✓ prevented, — not prevented. In brackets: what Martin Kleppmann's Hermitage has published (CC BY 4.0).".to_owned();
     for (_, level, _) in LEVELS {
-        for reason in ANOMALIES.iter().filter_map(|anomaly| hermitage::reason(*level, anomaly)) {
+        for reason in
+            ANOMALIES.iter().filter_map(|anomaly| hermitage::known_difference(*level, anomaly))
+        {
             text.extend([" ", reason, "."]);
         }
     }
@@ -136,10 +138,10 @@ fn table(table: &Table) -> impl IntoView + use<> {
     let columns: &[&str] = if table.pasted.is_some() { &["Outcome"] } else { &ANOMALIES };
     let columns = columns.iter().map(|name| view! { <th scope="col">{*name}</th> });
     let rows = table.rows.iter().zip(LEVELS).map(|(cells, (product, _, (level, _)))| {
-        let cells = cells.iter().cloned().map(|Cell { class, said, beside, href }| {
-            view! { <td class=class><a class="link" href=href target="_blank">{said}</a>" "<small>{beside}</small></td> }
+        let cells = cells.iter().cloned().map(|Cell { class, label, note, href }| {
+            view! { <td class=class><a class="link" href=href target="_blank">{label}</a>" "<small>{note}</small></td> }
         });
-        view! { <tr><th scope="row">{format!("{} {level}", product.word())}</th>{cells.collect_view()}</tr> }
+        view! { <tr><th scope="row">{format!("{} {level}", product.keyword())}</th>{cells.collect_view()}</tr> }
     });
     view! {
         <thead><tr><th scope="col">"Level"</th>{columns.collect_view()}</tr></thead>

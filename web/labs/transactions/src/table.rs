@@ -2,33 +2,33 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_transactions::explain::sources;
-use shardlab_lab_transactions::fact::{DatabaseFact, LineFact, side_by_side};
+use shardlab_lab_transactions::explain::explain_reads;
+use shardlab_lab_transactions::fact::{AlignedStepView, DatabaseView, align_steps};
 use shardlab_lab_transactions::view_model;
-use shardlab_ui::player::{Chosen, Player};
+use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
 
-use super::word;
+use super::labels;
 
 /// The number of rows for which a read shows the version it saw.
-const SOURCES_MAX: usize = 4;
+const MAX_SOURCES: usize = 4;
 
 #[component]
 pub(crate) fn StepTable(player: Player) -> impl IntoView {
     let all = player.watch(view_model::databases);
     let head = move || {
-        let names = all.with(|all| all.iter().map(head).collect::<Vec<_>>());
+        let names = all.with(|all| all.iter().map(column_title).collect::<Vec<_>>());
         names.into_iter().map(|name| view! { <th scope="col">{name}</th> }).collect_view()
     };
     let lines = move || {
-        all.with(|all| side_by_side(all).iter().map(|line| row(player, all, line)).collect_view())
+        all.with(|all| align_steps(all).iter().map(|line| row(player, all, line)).collect_view())
     };
-    let found = move || {
+    let verdicts = move || {
         all.with(|all| {
-            let cell = |fact: &DatabaseFact| {
-                let (class, said) = word::verdict(fact);
-                let price = word::price(fact);
-                view! { <td class=class>{said}<small>{price}</small></td> }
+            let cell = |db: &DatabaseView| {
+                let (class, label) = labels::verdict(db);
+                let contention = labels::contention_summary(db);
+                view! { <td class=class>{label}<small>{contention}</small></td> }
             };
             all.iter().map(cell).collect_view()
         })
@@ -39,7 +39,7 @@ pub(crate) fn StepTable(player: Player) -> impl IntoView {
                 <table class="metrics" data-role="interleaving">
                     <thead>
                         <tr><th scope="col">"Step"</th>{head}</tr>
-                        <tr data-role="found"><th scope="row">"All in all"</th>{found}</tr>
+                        <tr data-role="found"><th scope="row">"All in all"</th>{verdicts}</tr>
                     </thead>
                     <tbody>{lines}</tbody>
                 </table>
@@ -48,26 +48,26 @@ pub(crate) fn StepTable(player: Player) -> impl IntoView {
     }
 }
 
-fn head(fact: &DatabaseFact) -> String {
-    let (_, level) = fact.rules;
-    if fact.name.is_empty() { level.to_owned() } else { fact.name.clone() }
+fn column_title(db: &DatabaseView) -> String {
+    let (_, level) = db.isolation;
+    if db.name.is_empty() { level.to_owned() } else { db.name.clone() }
 }
 
 /// Clicking a result seeks to that step.
-fn row(player: Player, all: &[DatabaseFact], line: &LineFact) -> impl IntoView + use<> {
-    let cells = line.cells.iter().zip(all).map(|(place, fact)| {
-        let Some(place) = *place else { return Either::Left(view! { <td></td> }) };
-        let step = &fact.steps[place];
-        let ((class, said), at, seq) = (word::came(step), step.at.0, step.seq);
-        let go = move |_| {
+fn row(player: Player, all: &[DatabaseView], line: &AlignedStepView) -> impl IntoView + use<> {
+    let cells = line.cells.iter().zip(all).map(|(index, db)| {
+        let Some(index) = *index else { return Either::Left(view! { <td></td> }) };
+        let step = &db.steps[index];
+        let ((class, label), at, seq) = (labels::step_result(step), step.at.0, step.seq);
+        let seek = move |_| {
             player.pause();
             player.seek(at);
-            player.chosen.set(vec![Chosen::Event(seq)]);
+            player.selection.set(vec![SelectedItem::Event(seq)]);
         };
-        let met = step.met.text.as_ref().map(|met| view! { <div><small>{met.to_string()}</small></div> });
-        let source = |words: String| view! { <small class="source" data-role="source">{words}</small> };
-        let sources = sources(fact, place).into_iter().take(SOURCES_MAX).map(source).collect_view();
-        Either::Right(view! { <td class=class><button type="button" class="link" on:click=go>{said}</button>{sources}{met}</td> })
+        let conflict = step.conflict.text.as_ref().map(|conflict| view! { <div><small>{conflict.to_string()}</small></div> });
+        let source = |text: String| view! { <small class="source" data-role="source">{text}</small> };
+        let sources = explain_reads(db, index).into_iter().take(MAX_SOURCES).map(source).collect_view();
+        Either::Right(view! { <td class=class><button type="button" class="link" on:click=seek>{label}</button>{sources}{conflict}</td> })
     });
     view! {
         <tr data-role="step">

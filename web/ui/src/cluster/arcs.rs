@@ -3,29 +3,29 @@
 use leptos::either::Either;
 use leptos::prelude::*;
 
-use super::crowd::NODES_MAX;
-use super::plan::Plan;
-use crate::player::fact::{Power, Snapshot};
-use crate::player::{Chosen, Player};
-use shardlab_layout::point::short;
+use super::layout::ClusterLayout;
+use super::load_bars::MAX_NODE_MARKS;
+use crate::player::fact::{PowerState, Snapshot};
+use crate::player::{Player, SelectedItem};
+use shardlab_layout::point::format_px;
 use shardlab_layout::ring;
 
 #[component]
-pub fn Arcs(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
-    let crowded = Memo::new(move |_| plan.with(|plan| plan.storage.len() > NODES_MAX));
+pub fn Arcs(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl IntoView {
+    let crowded = Memo::new(move |_| plan.with(|plan| plan.storage.len() > MAX_NODE_MARKS));
     let names = Memo::new(move |_| {
         if crowded.get() {
             return Vec::new();
         }
-        player.scene.with(|scene| names(scene, cluster))
+        player.snapshot.with(|snapshot| node_summaries(snapshot, cluster))
     });
-    let chosen = Memo::new(move |_| {
-        player.chosen.with(|chosen| {
-            chosen
+    let selected = Memo::new(move |_| {
+        player.selection.with(|selected| {
+            selected
                 .iter()
-                .filter_map(
-                    |one| if let Chosen::Node(name) = one { Some(name.clone()) } else { None },
-                )
+                .filter_map(|item| {
+                    if let SelectedItem::Node(name) = item { Some(name.clone()) } else { None }
+                })
                 .collect::<Vec<_>>()
         })
     });
@@ -33,30 +33,30 @@ pub fn Arcs(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
         <g class="arcs" aria-hidden="true">
             <circle
                 class="arcs-ground"
-                cx=move || plan.with(|plan| short(plan.place.center.x))
-                cy=move || plan.with(|plan| short(plan.place.center.y))
-                r=move || plan.with(|plan| short(plan.place.radius))
-                style:stroke-width=move || plan.with(|plan| short(plan.place.band))
+                cx=move || plan.with(|plan| format_px(plan.geometry.center.x))
+                cy=move || plan.with(|plan| format_px(plan.geometry.center.y))
+                r=move || plan.with(|plan| format_px(plan.geometry.radius))
+                style:stroke-width=move || plan.with(|plan| format_px(plan.geometry.band))
             ></circle>
             {move || {
                 let names = names.get();
-                let picked = chosen.get();
+                let selected_names = selected.get();
                 plan.with(|plan| {
-                    let place = &plan.place;
-                    let (inner, outer) = (place.radius - place.band / 2.0, place.radius + place.band / 2.0);
+                    let geometry = &plan.geometry;
+                    let (inner, outer) = (geometry.radius - geometry.band / 2.0, geometry.radius + geometry.band / 2.0);
                     if crowded.get() {
-                        return Either::Left(crowd(&ring::bands_by_hue(&plan.slices, place.center, inner, outer)));
+                        return Either::Left(arcs_by_hue(&ring::bands_by_hue(&plan.slices, geometry.center, inner, outer)));
                     }
-                    let mine = |id: u32| names.iter().find(|one| one.0 == id);
-                    let any = plan.storage.iter().any(|id| mine(*id).is_some_and(|one| picked.contains(&one.1)));
+                    let find_node = |id: u32| names.iter().find(|item| item.0 == id);
+                    let any_selected = plan.storage.iter().any(|id| find_node(*id).is_some_and(|item| selected_names.contains(&item.1)));
                     let arcs = plan.storage
                         .iter()
                         .enumerate()
                         .map(|(owner, id)| {
-                            let fact = mine(*id);
-                            let name = fact.map(|one| one.1.clone()).unwrap_or_default();
-                            let down = fact.is_some_and(|one| one.2 == Power::Down);
-                            let faint = any && !picked.contains(&name);
+                            let node = find_node(*id);
+                            let name = node.map(|item| item.1.clone()).unwrap_or_default();
+                            let down = node.is_some_and(|item| item.2 == PowerState::Down);
+                            let faint = any_selected && !selected_names.contains(&name);
                             let dense = plan.slices.len() > 160;
                             view! {
                                 <path
@@ -65,7 +65,7 @@ pub fn Arcs(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
                                     class:dense=dense
                                     class:down=down
                                     data-owner=name
-                                    d=ring::band(&plan.slices, owner, place.center, inner, outer)
+                                    d=ring::band_path(&plan.slices, owner, geometry.center, inner, outer)
                                     style=("--hue", format!("var(--node-{})", owner % ring::HUES + 1))
                                 ></path>
                             }
@@ -77,12 +77,12 @@ pub fn Arcs(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
                 class="arc-ticks"
                 d=move || {
                     plan.with(|plan| {
-                        let place = &plan.place;
-                        let (inner, outer) = (place.radius - place.band / 2.0, place.radius + place.band / 2.0);
-                        if plan.points.iter().map(Vec::len).sum::<usize>() > 400 {
+                        let geometry = &plan.geometry;
+                        let (inner, outer) = (geometry.radius - geometry.band / 2.0, geometry.radius + geometry.band / 2.0);
+                        if plan.tokens.iter().map(Vec::len).sum::<usize>() > 400 {
                             return String::new();
                         }
-                        plan.points.iter().chain([&plan.cuts]).map(|points| ring::ticks(points, place.center, inner - 1.0, outer + 3.0)).collect::<String>()
+                        plan.tokens.iter().chain([&plan.boundaries]).map(|points| ring::ticks_path(points, geometry.center, inner - 1.0, outer + 3.0)).collect::<String>()
                     })
                 }
             ></path>
@@ -91,13 +91,13 @@ pub fn Arcs(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
 }
 
 /// The ID, name and power state of each node in a cluster.
-fn names(scene: &Snapshot, cluster: usize) -> Vec<(u32, String, Power)> {
-    let mine = scene.nodes.iter().filter(|node| node.cluster as usize == cluster);
-    mine.map(|node| (node.id.0, node.name.clone(), node.power)).collect()
+fn node_summaries(snapshot: &Snapshot, cluster: usize) -> Vec<(u32, String, PowerState)> {
+    let members = snapshot.nodes.iter().filter(|node| node.cluster as usize == cluster);
+    members.map(|node| (node.id.0, node.name.clone(), node.power)).collect()
 }
 
 /// One path per hue, for rings too large for one path per node.
-fn crowd(paths: &[String; ring::HUES]) -> impl IntoView + use<> {
+fn arcs_by_hue(paths: &[String; ring::HUES]) -> impl IntoView + use<> {
     let arc = |(hue, path): (usize, &String)| {
         view! { <path class="arc dense" d=path.clone() style=("--hue", format!("var(--node-{})", hue + 1))></path> }
     };

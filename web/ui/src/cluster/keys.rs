@@ -2,20 +2,20 @@
 
 use leptos::prelude::*;
 
-use super::plan::Plan;
+use super::layout::ClusterLayout;
 use crate::player::Player;
-use shardlab_layout::point::{angle, short};
+use shardlab_layout::point::{format_px, ring_angle};
 use shardlab_layout::ring;
 
-const KEYS_MAX: usize = 360;
+const MAX_SAMPLED_KEYS: usize = 360;
 
 #[component]
-pub fn Keys(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
+pub fn Keys(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl IntoView {
     let keys = Memo::new(move |_| {
-        player.beat.track();
+        player.throttled_revision.track();
         player.read(|session| {
             session
-                .keys(cluster as u32, KEYS_MAX)
+                .keys(cluster as u32, MAX_SAMPLED_KEYS)
                 .into_iter()
                 .map(|key| (key.position, key.holders.first().map(|id| id.0)))
                 .collect::<Vec<_>>()
@@ -24,28 +24,35 @@ pub fn Keys(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
     let marks = Memo::new(move |_| {
         let keys = keys.get();
         plan.with(|plan| {
-            let place = &plan.place;
-            let outer = place.radius - place.band / 2.0 - 3.0;
-            let length = (place.radius * 0.06).clamp(3.0, 9.0);
-            let modulo = plan.points.iter().all(Vec::is_empty);
+            let geometry = &plan.geometry;
+            let outer = geometry.radius - geometry.band / 2.0 - 3.0;
+            let length = (geometry.radius * 0.06).clamp(3.0, 9.0);
+            let modulo = plan.tokens.iter().all(Vec::is_empty);
             let mut paths = vec![String::new(); ring::HUES + 1];
-            let mut gone = String::new();
+            let mut unowned = String::new();
             for (position, holder) in keys {
                 let owner = holder.and_then(|id| plan.storage.iter().position(|one| *one == id));
-                let turn = match owner {
-                    Some(owner) if modulo => within(plan, owner, position),
-                    _ => angle(position),
+                let key_angle = match owner {
+                    Some(owner) if modulo => angle_within_owner(plan, owner, position),
+                    _ => ring_angle(position),
                 };
-                let (a, b) =
-                    (place.center.polar(turn, outer), place.center.polar(turn, outer - length));
-                let stroke =
-                    format!("M{} {}L{} {}", short(a.x), short(a.y), short(b.x), short(b.y));
+                let (a, b) = (
+                    geometry.center.polar(key_angle, outer),
+                    geometry.center.polar(key_angle, outer - length),
+                );
+                let stroke = format!(
+                    "M{} {}L{} {}",
+                    format_px(a.x),
+                    format_px(a.y),
+                    format_px(b.x),
+                    format_px(b.y)
+                );
                 match owner {
                     Some(owner) => paths[owner % ring::HUES + 1].push_str(&stroke),
-                    None => gone.push_str(&stroke),
+                    None => unowned.push_str(&stroke),
                 }
             }
-            (paths, gone)
+            (paths, unowned)
         })
     });
     view! {
@@ -67,11 +74,11 @@ pub fn Keys(player: Player, cluster: usize, plan: Memo<Plan>) -> impl IntoView {
 }
 
 /// For strategies without tokens: maps a key's hash into its owner's slices.
-fn within(plan: &Plan, owner: usize, position: u64) -> f64 {
-    ring::along(&plan.slices, owner, angle(position) / std::f64::consts::TAU)
+fn angle_within_owner(plan: &ClusterLayout, owner: usize, position: u64) -> f64 {
+    ring::angle_within(&plan.slices, owner, ring_angle(position) / std::f64::consts::TAU)
 }
 
 #[must_use]
-pub fn share(plan: &Plan, owner: usize) -> f64 {
-    ring::share(&plan.slices, owner)
+pub fn owned_fraction(plan: &ClusterLayout, owner: usize) -> f64 {
+    ring::owned_fraction(&plan.slices, owner)
 }

@@ -2,56 +2,57 @@
 
 pub mod arcs;
 pub mod clients;
-pub mod crowd;
-pub mod cut;
-pub mod flights;
-pub mod glow;
 pub mod keys;
+pub mod layout;
+pub mod load_bars;
+pub mod messages;
 pub mod node;
-pub mod plan;
+pub mod partitions;
 pub mod streams;
+pub mod trails;
 
 use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::MouseEvent;
 
-use crate::lab::{Ground, Layers};
+use crate::lab::{StageContext, StageLayers};
 use crate::player::Player;
-use glow::Glow;
-use plan::{LOW, Plan};
-use shardlab_layout::point::{Frame, Point, short};
+use layout::{COMPACT_HEIGHT, ClusterLayout};
+use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_layout::unit;
+use trails::TrailCanvas;
 
 /// Approximate width of a title character, in pixels.
-const LETTER: f64 = 8.0;
+const CHAR_WIDTH: f64 = 8.0;
 
 /// Metrics that ring-based labs plot over time.
-pub const COURSES: [&str; 5] = ["latency", "throughput", "failed", "unavailable", "moved-bytes"];
+pub const TIME_SERIES_METRICS: [&str; 5] =
+    ["latency", "throughput", "failed", "unavailable", "moved-bytes"];
 
 /// A lab-specific drawing, layered between the keys and the nodes.
-pub type Over = fn(Player, usize, Memo<Plan>) -> AnyView;
+pub type RingOverlay = fn(Player, usize, Memo<ClusterLayout>) -> AnyView;
 
 /// Draws each of a lab's clusters as a ring.
 #[must_use]
-pub fn stage_with(ground: Ground, over: Over) -> Layers {
-    let Ground { player, small, parties, .. } = ground;
-    let each = move || parties.get();
-    Layers {
-        under: glows(ground).into_any(),
+pub fn ring_layers(ctx: StageContext, over: RingOverlay) -> StageLayers {
+    let StageContext { player, small, clusters, .. } = ctx;
+    let each = move || clusters.get();
+    StageLayers {
+        background: trail_canvases(ctx).into_any(),
         drawing: view! {
             <For each=each key=|party| *party let:party>
-                <RingView player=player cluster=party frame=ground.frame(party) small=small over=over />
+                <RingView player=player cluster=party frame=ctx.frame(party) small=small over=over />
             </For>
         }.into_any(),
-        ..Layers::default()
+        ..StageLayers::default()
     }
 }
 
-pub fn glows(ground: Ground) -> impl IntoView {
-    let Ground { player, small, parties, .. } = ground;
+pub fn trail_canvases(ctx: StageContext) -> impl IntoView {
+    let StageContext { player, small, clusters, .. } = ctx;
     view! {
-        <For each=move || parties.get() key=|party| *party let:party>
-            <Glow player=player cluster=party frame=ground.frame(party) small=small />
+        <For each=move || clusters.get() key=|party| *party let:party>
+            <TrailCanvas player=player cluster=party frame=ctx.frame(party) small=small />
         </For>
     }
 }
@@ -60,55 +61,59 @@ pub fn glows(ground: Ground) -> impl IntoView {
 pub fn RingView(
     player: Player,
     cluster: usize,
-    frame: Memo<Frame>,
+    frame: Memo<Rect>,
     /// Draws a non-interactive thumbnail.
     small: bool,
     /// Omitted in thumbnails.
-    over: Over,
+    over: RingOverlay,
 ) -> impl IntoView {
-    let plan = Plan::watch(player, cluster, frame, small);
-    let title = player.see(move |scene| {
-        scene.clusters.get(cluster).map(|fact| {
+    let plan = ClusterLayout::watch(player, cluster, frame, small);
+    let title = player.watch_snapshot(move |snapshot| {
+        snapshot.clusters.get(cluster).map(|state| {
             (
-                fact.name.clone(),
-                fact.strategy.clone(),
-                fact.vnodes,
-                fact.replicas,
-                fact.doing.clone(),
+                state.name.clone(),
+                state.strategy.clone(),
+                state.vnodes,
+                state.replicas,
+                state.activity.clone(),
             )
         })
     });
-    let figures = player.see(move |scene| {
-        scene.clusters.get(cluster).map(|fact| (fact.keys, fact.moved, fact.unavailable, fact.lost))
+    let key_counts = player.watch_snapshot(move |snapshot| {
+        snapshot
+            .clusters
+            .get(cluster)
+            .map(|state| (state.keys, state.moved, state.unavailable, state.lost))
     });
-    let low = Memo::new(move |_| frame.get().height < LOW);
+    let low = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
     let narrow = Memo::new(move |_| frame.get().width < 300.0);
-    let words = move || {
-        title.get().map_or_else(String::new, |(name, strategy, vnodes, replicas, doing)| {
+    let caption = move || {
+        title.get().map_or_else(String::new, |(name, strategy, vnodes, replicas, activity)| {
             let points = if vnodes > 1 { format!(", {vnodes} vnodes") } else { String::new() };
             let copies = if replicas > 1 { format!(", {replicas} copies") } else { String::new() };
             let named = !name.is_empty() && name != strategy;
             let kind = if named { format!("{name} · {strategy}") } else { strategy.clone() };
             // Reserve space for the activity label.
-            let room = (frame.get().width / LETTER) as usize;
-            let room = room.saturating_sub(doing.map_or(0, |doing| doing.len() + 2));
-            let fits = |words: &String| words.len() <= room;
+            let max_chars = (frame.get().width / CHAR_WIDTH) as usize;
+            let max_chars =
+                max_chars.saturating_sub(activity.map_or(0, |activity| activity.len() + 2));
+            let fits = |caption: &String| caption.len() <= max_chars;
             let short = if name.is_empty() { strategy } else { name };
             [format!("{kind}{points}{copies}"), kind].into_iter().find(fits).unwrap_or(short)
         })
     };
-    let doing = move || title.get().and_then(|title| title.4);
-    let second = move || {
-        let (keys, moved, unavailable, lost) = figures.get().unwrap_or_default();
-        let mut parts = vec![("rest", unit::amount(keys as f64, "keys"))];
-        let mut tell = |count: u64, class: &'static str, word: &str| {
+    let activity = move || title.get().and_then(|title| title.4);
+    let subtitle = move || {
+        let (keys, moved, unavailable, lost) = key_counts.get().unwrap_or_default();
+        let mut parts = vec![("rest", unit::format_value(keys as f64, "keys"))];
+        let mut push_count = |count: u64, class: &'static str, label: &str| {
             if count > 0 {
-                parts.push((class, format!(" · {} {word}", unit::count(count as f64))));
+                parts.push((class, format!(" · {} {label}", unit::count(count as f64))));
             }
         };
-        tell(moved, "moved", "moved");
-        tell(unavailable, "waiting", if narrow.get() { "away" } else { "unavailable" });
-        tell(lost, "fault", "lost");
+        push_count(moved, "moved", "moved");
+        push_count(unavailable, "waiting", if narrow.get() { "away" } else { "unavailable" });
+        push_count(lost, "fault", "lost");
         // Drop the total first when space is short.
         if narrow.get() && parts.len() > 2 {
             parts.remove(0);
@@ -116,51 +121,52 @@ pub fn RingView(
         }
         parts
     };
-    let crowded = Memo::new(move |_| plan.with(|plan| plan.storage.len() > crowd::NODES_MAX));
-    let alone =
+    let crowded =
+        Memo::new(move |_| plan.with(|plan| plan.storage.len() > load_bars::MAX_NODE_MARKS));
+    let individual_nodes =
         move || if crowded.get() { Vec::new() } else { plan.with(|plan| plan.storage.clone()) };
     view! {
         <g class="ring" data-role="ring" data-cluster=move || title.get().map(|title| title.0)>
             <Show when=move || !small>
                 <text
                     class="ring-title"
-                    x=move || short(plan.read().place.center.x)
-                    y=move || short(plan.read().place.top - if low.get() { 8.0 } else { 28.0 })
+                    x=move || format_px(plan.read().geometry.center.x)
+                    y=move || format_px(plan.read().geometry.top - if low.get() { 8.0 } else { 28.0 })
                     text-anchor="middle"
                 >
-                    {words}
-                    <tspan class="ring-doing" class:busy=move || doing().is_some()>
-                        {move || doing().or_else(|| (!narrow.get()).then(|| "steady".to_owned())).map(|doing| format!("  {doing}"))}
+                    {caption}
+                    <tspan class="ring-doing" class:busy=move || activity().is_some()>
+                        {move || activity().or_else(|| (!narrow.get()).then(|| "steady".to_owned())).map(|activity| format!("  {activity}"))}
                     </tspan>
                 </text>
                 <text
                     class="ring-second"
                     display=move || low.get().then_some("none")
-                    x=move || short(plan.read().place.center.x)
-                    y=move || short(plan.read().place.top - 10.0)
+                    x=move || format_px(plan.read().geometry.center.x)
+                    y=move || format_px(plan.read().geometry.top - 10.0)
                     text-anchor="middle"
                 >
-                    {move || second().into_iter().map(|(class, words)| view! { <tspan class=class>{words}</tspan> }).collect_view()}
+                    {move || subtitle().into_iter().map(|(class, caption)| view! { <tspan class=class>{caption}</tspan> }).collect_view()}
                 </text>
             </Show>
             <arcs::Arcs player=player cluster=cluster plan=plan />
             <keys::Keys player=player cluster=cluster plan=plan />
             <streams::Streams player=player plan=plan small=small />
             <Show when=move || !small>{over(player, cluster, plan)}</Show>
-            <cut::Cuts player=player plan=plan />
-            <clients::Inside player=player plan=plan small=small />
-            <Show when=move || crowded.get()><crowd::Crowd player=player plan=plan small=small /></Show>
-            <For each=alone key=|id| *id let:id>
+            <partitions::PartitionLines player=player plan=plan />
+            <clients::InnerNodes player=player plan=plan small=small />
+            <Show when=move || crowded.get()><load_bars::LoadBars player=player plan=plan small=small /></Show>
+            <For each=individual_nodes key=|id| *id let:id>
                 <node::NodeMark player=player plan=plan id=id small=small />
             </For>
-            <flights::Flights player=player plan=plan small=small />
+            <messages::MessageMarks player=player plan=plan small=small />
         </g>
     }
 }
 
 /// The pointer position relative to the stage's SVG.
 #[must_use]
-pub fn pointer(event: &MouseEvent) -> Option<Point> {
+pub fn pointer_position(event: &MouseEvent) -> Option<Point> {
     let drawing =
         event.target()?.dyn_into::<web_sys::Element>().ok()?.closest(".stage-drawing").ok()??;
     let bounds = drawing.get_bounding_client_rect();

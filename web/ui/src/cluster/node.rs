@@ -3,22 +3,24 @@
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
-use super::plan::Plan;
-use crate::player::fact::{NodeFact, Standing};
-use crate::player::{Chosen, Player};
+use super::layout::ClusterLayout;
+use crate::player::fact::{MemberStatus, NodeSnapshot};
+use crate::player::{Player, SelectedItem};
 use crate::views::badge::Badge;
+use crate::views::display;
 use crate::views::gauge::Gauge;
-use crate::views::word;
-use shardlab_layout::point::{Point, short};
+use shardlab_layout::point::{Point, format_px};
 use shardlab_layout::ring;
 use shardlab_layout::unit;
 
 #[component]
-pub fn NodeMark(player: Player, plan: Memo<Plan>, id: u32, small: bool) -> impl IntoView {
-    let fact = player.see(move |scene| scene.nodes.iter().find(|node| node.id.0 == id).cloned());
-    let fullest = player.see(move |scene| {
-        let cluster = scene.nodes.iter().find(|node| node.id.0 == id).map(|node| node.cluster);
-        scene
+pub fn NodeMark(player: Player, plan: Memo<ClusterLayout>, id: u32, small: bool) -> impl IntoView {
+    let state = player.watch_snapshot(move |snapshot| {
+        snapshot.nodes.iter().find(|node| node.id.0 == id).cloned()
+    });
+    let max_keys = player.watch_snapshot(move |snapshot| {
+        let cluster = snapshot.nodes.iter().find(|node| node.id.0 == id).map(|node| node.cluster);
+        snapshot
             .nodes
             .iter()
             .filter(|node| Some(node.cluster) == cluster)
@@ -27,124 +29,131 @@ pub fn NodeMark(player: Player, plan: Memo<Plan>, id: u32, small: bool) -> impl 
             .unwrap_or(0)
     });
     let name = Memo::new(move |_| {
-        fact.with(|fact| fact.as_ref().map(|node| node.name.clone()).unwrap_or_default())
+        state.with(|state| state.as_ref().map(|node| node.name.clone()).unwrap_or_default())
     });
-    let told =
-        move |tell: fn(&NodeFact) -> &'static str| fact.with(|fact| fact.as_ref().map_or("", tell));
-    let sentence = move || fact.with(|fact| fact.as_ref().map(word::sentence).unwrap_or_default());
-    let spot = Memo::new(move |_| {
+    let node_text = move |format: fn(&NodeSnapshot) -> &'static str| {
+        state.with(|state| state.as_ref().map_or("", format))
+    };
+    let description =
+        move || state.with(|state| state.as_ref().map(display::describe_node).unwrap_or_default());
+    let position = Memo::new(move |_| {
         plan.with(|plan| {
             plan.storage
                 .iter()
                 .position(|one| *one == id)
-                .and_then(|index| plan.place.nodes.get(index).copied())
+                .and_then(|index| plan.geometry.nodes.get(index).copied())
         })
     });
-    let radius = Memo::new(move |_| plan.with(|plan| plan.place.node_radius));
-    let written = Memo::new(move |_| {
-        let size = |name: &String| plan.with(|plan| plan.place.name_size(word::short_name(name)));
+    let radius = Memo::new(move |_| plan.with(|plan| plan.geometry.node_radius));
+    let font_size = Memo::new(move |_| {
+        let size = |name: &String| {
+            plan.with(|plan| plan.geometry.name_font_size(display::short_name(name)))
+        };
         name.with(size)
     });
-    let roomy = Memo::new(move |_| !small && plan.with(|plan| plan.place.roomy));
+    let show_labels = Memo::new(move |_| !small && plan.with(|plan| plan.geometry.show_labels));
     let hue = Memo::new(move |_| plan.with(|plan| plan.hue(id)));
-    let chosen =
-        Memo::new(move |_| name.with(|name| player.is_chosen(&Chosen::Node(name.clone()))));
-    let choose = move |beside: bool| player.choose(Chosen::Node(name.get_untracked()), beside);
-    let click = move |event: MouseEvent| {
+    let selected =
+        Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
+    let select =
+        move |extend: bool| player.select(SelectedItem::Node(name.get_untracked()), extend);
+    let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        choose(event.shift_key() || event.ctrl_key() || event.meta_key());
+        select(event.shift_key() || event.ctrl_key() || event.meta_key());
     };
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         if matches!(event.key().as_str(), "Enter" | " ") {
             event.prevent_default();
             event.stop_propagation();
-            choose(event.shift_key());
+            select(event.shift_key());
         }
     };
     let class = move || {
-        let outside =
-            fact.with(|fact| fact.as_ref().is_some_and(|node| node.standing == Standing::Outside));
+        let outside = state.with(|state| {
+            state.as_ref().is_some_and(|node| node.member_status == MemberStatus::NonMember)
+        });
         format!(
             "node {}{}{}",
-            told(word::meaning),
-            if chosen.get() { " chosen" } else { "" },
+            node_text(display::status_class),
+            if selected.get() { " chosen" } else { "" },
             if outside { " outside" } else { "" }
         )
     };
     let load = move || {
-        let most = fullest.get().max(1) as f64;
-        let keys = fact.with(|fact| fact.as_ref().map_or(0, |node| node.keys)) as f64;
+        let max = max_keys.get().max(1) as f64;
+        let keys = state.with(|state| state.as_ref().map_or(0, |node| node.keys)) as f64;
         let mut path = String::new();
-        let turn = (keys / most).clamp(0.0, 1.0) * std::f64::consts::TAU;
-        if turn > 0.01 {
-            ring::sector(
+        let sweep = (keys / max).clamp(0.0, 1.0) * std::f64::consts::TAU;
+        if sweep > 0.01 {
+            ring::push_sector(
                 &mut path,
                 Point::default(),
                 radius.get() + 2.0,
                 radius.get() + 5.0,
                 0.0,
-                turn,
+                sweep,
             );
         }
         path
     };
     let offset = move || {
-        spot.get().map_or_else(Point::default, |spot| {
-            Point::new(spot.words.x - spot.at.x, spot.words.y - spot.at.y)
+        position.get().map_or_else(Point::default, |position| {
+            Point::new(position.label.x - position.at.x, position.label.y - position.at.y)
         })
     };
-    let told_signs = move || {
-        fact.with(|fact| {
-            fact.as_ref()
-                .map(|node| [&*node.ails, &*node.signs].concat().join(", "))
+    let annotations = move || {
+        state.with(|state| {
+            state
+                .as_ref()
+                .map(|node| [&*node.fault_labels, &*node.badges].concat().join(", "))
                 .unwrap_or_default()
         })
     };
-    let anchor = move || spot.get().map_or("middle", |spot| spot.anchor);
+    let anchor = move || position.get().map_or("middle", |position| position.anchor);
     view! {
         <g
             class=class
             data-node=move || name.get()
             data-role="storage"
-            data-state=move || told(word::doing)
+            data-state=move || node_text(display::status_label)
             role=(!small).then_some("button")
             tabindex=(!small).then_some("0")
-            aria-pressed=move || (!small).then(|| chosen.get().to_string())
+            aria-pressed=move || (!small).then(|| selected.get().to_string())
             style:transform=move || {
-                spot.get().map_or_else(String::new, |spot| format!("translate({}px,{}px)", short(spot.at.x), short(spot.at.y)))
+                position.get().map_or_else(String::new, |position| format!("translate({}px,{}px)", format_px(position.at.x), format_px(position.at.y)))
             }
             style=("--hue", move || format!("var(--node-{})", hue.get().max(1)))
-            on:click=click
-            on:keydown=key
+            on:click=on_click
+            on:keydown=on_keydown
         >
-            <title>{sentence}</title>
-            <circle class="node-halo" r=move || short(radius.get() + 9.0)></circle>
-            <circle class="node-disk" r=move || short(radius.get())></circle>
+            <title>{description}</title>
+            <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
+            <circle class="node-disk" r=move || format_px(radius.get())></circle>
             <path class="node-load" d=load></path>
-            <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", short(written.get().unwrap_or_default()))>
-                {move || written.get().map(|_| name.with(|name| word::short_name(name).to_owned()))}
+            <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(font_size.get().unwrap_or_default()))>
+                {move || font_size.get().map(|_| name.with(|name| display::short_name(name).to_owned()))}
             </text>
             {(!small).then(|| view! { <Gauge player=player id=id radius=radius /> })}
-            <Badge radius=radius sign=Memo::new(move |_| told(word::sign)) />
-            <Show when=move || roomy.get()>
+            <Badge radius=radius sign=Memo::new(move |_| node_text(display::status_symbol)) />
+            <Show when=move || show_labels.get()>
                 <text
                     class="node-figure"
                     text-anchor=anchor
-                    x=move || short(offset().x)
-                    y=move || short(offset().y)
+                    x=move || format_px(offset().x)
+                    y=move || format_px(offset().y)
                 >
-                    <tspan>{move || fact.with(|fact| fact.as_ref().map(|node| unit::amount(node.keys as f64, "keys")))}</tspan>
-                    <tspan class="node-doing" class:node-ails=move || told(word::sign) == "!" x=move || short(offset().x) dy="1.25em">
+                    <tspan>{move || state.with(|state| state.as_ref().map(|node| unit::format_value(node.keys as f64, "keys")))}</tspan>
+                    <tspan class="node-doing" class:node-ails=move || node_text(display::status_symbol) == "!" x=move || format_px(offset().x) dy="1.25em">
                         {move || {
-                            let doing = told(word::doing);
-                            let signs = told_signs();
-                            let serves = fact.with(|fact| fact.as_ref().is_some_and(word::serves));
-                            if serves && !signs.is_empty() {
+                            let status = node_text(display::status_label);
+                            let signs = annotations();
+                            let serving = state.with(|state| state.as_ref().is_some_and(display::is_serving));
+                            if serving && !signs.is_empty() {
                                 signs
-                            } else if serves {
-                                fact.with(|fact| fact.as_ref().map(|node| format!("owns {}", unit::percent(f64::from(node.share) / 1e6))).unwrap_or_default())
+                            } else if serving {
+                                state.with(|state| state.as_ref().map(|node| format!("owns {}", unit::percent(f64::from(node.share) / 1e6))).unwrap_or_default())
                             } else {
-                                doing.to_owned()
+                                status.to_owned()
                             }
                         }}
                     </tspan>

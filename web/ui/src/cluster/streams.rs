@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
-use super::plan::Plan;
-use crate::player::{Chosen, Player};
+use super::layout::ClusterLayout;
+use crate::player::{Player, SelectedItem};
 use shardlab_layout::chord::{Chord, stream_width};
-use shardlab_layout::point::short;
+use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 
 #[component]
-pub fn Streams(player: Player, plan: Memo<Plan>, small: bool) -> impl IntoView {
+pub fn Streams(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl IntoView {
     let pairs = Memo::new(move |_| {
-        player.scene.with(|scene| {
+        player.snapshot.with(|snapshot| {
             plan.with(|plan| {
-                scene
+                snapshot
                     .streams
                     .iter()
                     .filter(|stream| {
@@ -38,18 +38,23 @@ pub fn Streams(player: Player, plan: Memo<Plan>, small: bool) -> impl IntoView {
 }
 
 #[component]
-fn StreamMark(player: Player, plan: Memo<Plan>, pair: (u32, u32), small: bool) -> impl IntoView {
-    let fact = player.see(move |scene| {
-        let fastest = scene.streams.iter().map(|stream| stream.rate).max().unwrap_or(0);
-        scene
+fn StreamMark(
+    player: Player,
+    plan: Memo<ClusterLayout>,
+    pair: (u32, u32),
+    small: bool,
+) -> impl IntoView {
+    let state = player.watch_snapshot(move |snapshot| {
+        let max_rate = snapshot.streams.iter().map(|stream| stream.rate).max().unwrap_or(0);
+        snapshot
             .streams
             .iter()
             .find(|stream| (stream.from.0, stream.to.0) == pair)
-            .map(|stream| (*stream, fastest))
+            .map(|stream| (*stream, max_rate))
     });
-    let names = player.see(move |scene| {
+    let names = player.watch_snapshot(move |snapshot| {
         let name = |id: u32| {
-            scene
+            snapshot
                 .nodes
                 .iter()
                 .find(|node| node.id.0 == id)
@@ -61,49 +66,52 @@ fn StreamMark(player: Player, plan: Memo<Plan>, pair: (u32, u32), small: bool) -
     let path = move || {
         plan.with(|plan| match (plan.marks.get(&pair.0), plan.marks.get(&pair.1)) {
             (Some(a), Some(b)) => {
-                Chord::between(a.0, a.1, b.0, b.1, 0.0).bow(plan.place.center, -0.22)
+                Chord::between(a.0, a.1, b.0, b.1, 0.0).curved_path(plan.geometry.center, -0.22)
             }
             _ => String::new(),
         })
     };
     let width = move || {
-        fact.get().map_or(1.5, |(stream, fastest)| stream_width(stream.rate as f64, fastest as f64))
+        state
+            .get()
+            .map_or(1.5, |(stream, max_rate)| stream_width(stream.rate as f64, max_rate as f64))
     };
-    let sentence = move || {
-        fact.get()
+    let description = move || {
+        state
+            .get()
             .map(|(stream, _)| {
                 let (from, to) = names.get();
                 format!(
                     "{from} sends keys to {to}: {} arrived, {} to go, {}/s",
                     unit::count(stream.keys as f64),
-                    unit::count(stream.left as f64),
+                    unit::count(stream.remaining as f64),
                     unit::bytes(stream.rate as f64)
                 )
             })
             .unwrap_or_default()
     };
-    let thing = move || Chosen::Link(names.get_untracked().0, names.get_untracked().1);
-    let click = move |event: MouseEvent| {
+    let selection = move || SelectedItem::Link(names.get_untracked().0, names.get_untracked().1);
+    let on_click = move |event: MouseEvent| {
         event.stop_propagation();
-        player.choose(thing(), event.shift_key());
+        player.select(selection(), event.shift_key());
     };
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         if matches!(event.key().as_str(), "Enter" | " ") {
             event.prevent_default();
             event.stop_propagation();
-            player.choose(thing(), event.shift_key());
+            player.select(selection(), event.shift_key());
         }
     };
     // Animate from simulated time, so that the dashes stop when playback does.
-    let shift = move || short(-((player.clock.get() % 4_000_000) as f64 / 1e6) * 48.0);
+    let dash_offset = move || format_px(-((player.clock.get() % 4_000_000) as f64 / 1e6) * 48.0);
     view! {
         <g class="stream" data-role="stream" data-link=move || format!("{}~{}", names.get().0, names.get().1) role=(!small).then_some("button")
             tabindex=(!small).then_some("0")
-            aria-label=move || (!small).then(sentence) on:click=click on:keydown=key>
-            <title>{sentence}</title>
+            aria-label=move || (!small).then(description) on:click=on_click on:keydown=on_keydown>
+            <title>{description}</title>
             <path class="stream-reach" d=path></path>
-            <path class="stream-bed" d=path style:stroke-width=move || format!("{}px", short(width()))></path>
-            <path class="stream-flow" d=path style:stroke-width=move || format!("{}px", short((width() * 0.45).clamp(1.5, 3.5))) style:stroke-dashoffset=shift></path>
+            <path class="stream-bed" d=path style:stroke-width=move || format!("{}px", format_px(width()))></path>
+            <path class="stream-flow" d=path style:stroke-width=move || format!("{}px", format_px((width() * 0.45).clamp(1.5, 3.5))) style:stroke-dashoffset=dash_offset></path>
         </g>
     }
 }

@@ -1,6 +1,6 @@
 //! Trace export.
 
-use shardlab_runtime::session::{EventFact, Session};
+use shardlab_runtime::session::{EventView, Session};
 
 /// Formats the trace as a JSON array with one event per line.
 #[must_use]
@@ -23,13 +23,13 @@ pub fn trace_json(session: &Session) -> String {
     text
 }
 
-fn event_json(event: &EventFact) -> String {
+fn event_json(event: &EventView) -> String {
     let cause = event.cause.map_or_else(|| "null".to_owned(), |cause| cause.to_string());
     format!(
         "{{\"seq\":{},\"at_us\":{},\"place\":{},\"cause\":{cause},\"kind\":{},\"text\":{}}}",
         event.seq,
         event.at.0,
-        json_string(&event.place),
+        json_string(&event.node_name),
         json_string(event.kind),
         json_string(&event.text),
     )

@@ -1,3 +1,3 @@
 //! Canvas rendering for content too fast or too dense for interactive SVG.
 
-pub mod glow;
+pub mod trails;

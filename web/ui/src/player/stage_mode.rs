@@ -16,7 +16,7 @@ pub enum StageMode {
 
 impl StageMode {
     #[must_use]
-    pub fn write(self) -> &'static str {
+    pub fn encode(self) -> &'static str {
         match self {
             Self::Nodes => "nodes",
             Self::Messages => "messages",
@@ -26,19 +26,19 @@ impl StageMode {
     }
 
     #[must_use]
-    pub fn read(word: &str) -> Option<Self> {
+    pub fn decode(name: &str) -> Option<Self> {
         let all = [Self::Nodes, Self::Messages, Self::History, Self::Results];
-        all.into_iter().find(|mode| mode.write() == word)
+        all.into_iter().find(|mode| mode.encode() == name)
     }
 
     /// Returns `self`, or `Nodes` if `self` is already shown.
     #[must_use]
-    pub fn or_back(self, now: Self) -> Self {
-        if self == now { Self::Nodes } else { self }
+    pub fn toggled(self, current: Self) -> Self {
+        if self == current { Self::Nodes } else { self }
     }
 
     #[must_use]
-    pub fn of(session: &Session) -> Self {
-        if session.compares() { Self::Results } else { Self::Nodes }
+    pub fn default_for(session: &Session) -> Self {
+        if session.is_comparison() { Self::Results } else { Self::Nodes }
     }
 }

@@ -2,65 +2,71 @@
 
 use leptos::prelude::*;
 
-use crate::player::fact::{NodeFact, Power, Role, Standing};
-use crate::player::{Chosen, Player};
+use crate::player::fact::{MemberStatus, NodeSnapshot, PowerState, Role};
+use crate::player::{Player, SelectedItem};
 use crate::widgets::button::Button;
 use crate::widgets::focus::focus;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Action {
+pub struct ScenarioAction {
     pub label: String,
     pub icon: &'static str,
     pub statement: String,
 }
 
 #[must_use]
-pub fn action(label: &str, icon: &'static str, statement: String) -> Action {
-    Action { label: label.to_owned(), icon, statement }
+pub fn action(label: &str, icon: &'static str, statement: String) -> ScenarioAction {
+    ScenarioAction { label: label.to_owned(), icon, statement }
 }
 
 #[must_use]
-pub fn of_node(node: &NodeFact) -> Vec<Action> {
+pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
     let name = &node.name;
     let mut list = Vec::new();
     match node.power {
-        Power::Up => {
+        PowerState::Up => {
             list.push(action("Crash", "crash", format!("crash {name}")));
             list.push(action("Pause", "pause", format!("pause {name}")));
         }
-        Power::Paused => {
+        PowerState::Paused => {
             list.push(action("Resume", "play", format!("resume {name}")));
             list.push(action("Crash", "crash", format!("crash {name}")));
         }
-        Power::Down => {
+        PowerState::Down => {
             list.push(action("Restart", "restart", format!("restart {name}")));
             list.push(action("Wipe its disk", "wipe", format!("wipe {name}")));
         }
     }
     if node.role == Role::Storage {
-        if node.may_leave && node.power == Power::Up && node.standing == Standing::Serving {
+        if node.may_leave
+            && node.power == PowerState::Up
+            && node.member_status == MemberStatus::Serving
+        {
             list.push(action("Leave", "leave", format!("leave {name}")));
         }
-        list.extend(of_links(node));
+        list.extend(link_actions(node));
     }
     list
 }
 
 #[must_use]
-pub fn of_links(node: &NodeFact) -> [Action; 2] {
+pub fn link_actions(node: &NodeSnapshot) -> [ScenarioAction; 2] {
     let name = &node.name;
-    let (label, times) = match node.slowed {
+    let (label, factor) = match node.slowed {
         true => ("Full speed", "none"),
         false => ("Slow down", "10x"),
     };
     [
         action("Cut off", "cut", format!("cut {name}")),
-        action(label, "slow", format!("slow {name} {times}")),
+        action(label, "slow", format!("slow {name} {factor}")),
     ]
 }
 
 #[component]
-pub fn Actions(player: Player, #[prop(into)] actions: Signal<Vec<Action>>) -> impl IntoView {
+pub fn Actions(
+    player: Player,
+    #[prop(into)] actions: Signal<Vec<ScenarioAction>>,
+) -> impl IntoView {
     view! {
         <div class="button-row actions" role="group" aria-label="Actions">
             {move || {
@@ -76,7 +82,7 @@ pub fn Actions(player: Player, #[prop(into)] actions: Signal<Vec<Action>>) -> im
                     role_name=action.statement.split(' ').next().unwrap_or("").to_owned()
                     on_press={
                         let statement = action.statement.clone();
-                        move |()| player.act(&statement)
+                        move |()| player.inject(&statement)
                     }
                 />
                         }
@@ -88,16 +94,21 @@ pub fn Actions(player: Player, #[prop(into)] actions: Signal<Vec<Action>>) -> im
 }
 
 /// Buttons that crash a node 1 µs before or after `micros`.
-pub fn kills(player: Player, node: &str, micros: u64, what: &str) -> impl IntoView + use<> {
-    let one = |when: &str, micros: u64| {
+pub fn crash_buttons(
+    player: Player,
+    node: &str,
+    micros: u64,
+    event_label: &str,
+) -> impl IntoView + use<> {
+    let button = |when: &str, micros: u64| {
         let name = node.to_owned();
         let kill = move |()| {
-            player.act_at(micros, &format!("crash {name}"));
+            player.inject_at(micros, &format!("crash {name}"));
             // The crash renumbers later events, so select the node instead of the event.
             focus("stage");
-            player.choose(Chosen::Node(name.clone()), false);
+            player.select(SelectedItem::Node(name.clone()), false);
         };
-        view! { <Button label=format!("Kill {node} {when} {what}") icon="crash" class="small" role_name=format!("kill-{when}") on_press=kill /> }
+        view! { <Button label=format!("Kill {node} {when} {event_label}") icon="crash" class="small" role_name=format!("kill-{when}") on_press=kill /> }
     };
-    view! { <div class="button-row">{one("before", micros.saturating_sub(1))}{one("after", micros + 1)}</div> }
+    view! { <div class="button-row">{button("before", micros.saturating_sub(1))}{button("after", micros + 1)}</div> }
 }

@@ -1,7 +1,7 @@
 //! A status symbol at a node's upper right, clear of its name.
 
 use leptos::prelude::*;
-use shardlab_layout::point::short;
+use shardlab_layout::point::format_px;
 
 #[component]
 pub fn Badge(
@@ -11,12 +11,12 @@ pub fn Badge(
     sign: Signal<&'static str>,
 ) -> impl IntoView {
     let size = move || (radius.get() * 0.45).clamp(5.5, 7.5);
-    let away = move || (radius.get() * 0.76).max(size() + 4.0);
+    let offset = move || (radius.get() * 0.76).max(size() + 4.0);
     view! {
         <Show when=move || !sign.get().is_empty()>
-            <g class="node-badge" style:transform=move || format!("translate({0}px,-{0}px)", short(away()))>
-                <circle r=move || short(size())></circle>
-                <text text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", short(size() * 1.4))>
+            <g class="node-badge" style:transform=move || format!("translate({0}px,-{0}px)", format_px(offset()))>
+                <circle r=move || format_px(size())></circle>
+                <text text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(size() * 1.4))>
                     {move || sign.get()}
                 </text>
             </g>

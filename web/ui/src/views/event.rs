@@ -2,38 +2,38 @@
 
 use leptos::prelude::*;
 
-use crate::player::fact::{EventFact, Lane};
-use crate::player::{Chosen, Player};
+use crate::player::fact::{EventView, TimelineLane};
+use crate::player::{Player, SelectedItem};
 use shardlab_layout::unit;
 
 /// CSS class and symbol of the event's lane.
 #[must_use]
-pub fn lane(event: &EventFact) -> (&'static str, &'static str) {
+pub fn lane_style(event: &EventView) -> (&'static str, &'static str) {
     match event.lane {
-        Lane::Fault => ("fault", "▲"),
-        Lane::Note => ("note", "●"),
-        Lane::Operation => ("operation", "◆"),
-        Lane::Wire => ("wire", "·"),
+        TimelineLane::Fault => ("fault", "▲"),
+        TimelineLane::Protocol => ("note", "●"),
+        TimelineLane::Operation => ("operation", "◆"),
+        TimelineLane::Network => ("wire", "·"),
     }
 }
 
 /// Clicking the line selects the event and seeks to it.
 #[component]
-pub fn EventLine(player: Player, event: EventFact) -> impl IntoView {
-    let (class, sign) = lane(&event);
+pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
+    let (class, symbol) = lane_style(&event);
     let (seq, at) = (event.seq, event.at.0);
-    let go = move |_| {
+    let on_click = move |_| {
         player.pause();
         player.seek(at);
-        player.chosen.set(vec![Chosen::Event(seq)]);
+        player.selection.set(vec![SelectedItem::Event(seq)]);
     };
-    let here = move || player.clock.get() >= at;
+    let reached = move || player.clock.get() >= at;
     view! {
-        <li class=format!("event {class}") class:ahead=move || !here() data-event=seq>
-            <button type="button" on:click=go>
-                <span class="event-at">{unit::moment(at)}</span>
-                <span class="event-sign" aria-hidden="true">{sign}</span>
-                <span class="event-place">{event.place}</span>
+        <li class=format!("event {class}") class:ahead=move || !reached() data-event=seq>
+            <button type="button" on:click=on_click>
+                <span class="event-at">{unit::timestamp(at)}</span>
+                <span class="event-sign" aria-hidden="true">{symbol}</span>
+                <span class="event-place">{event.node_name}</span>
                 <span class="event-text">{event.text}</span>
             </button>
         </li>
@@ -41,15 +41,15 @@ pub fn EventLine(player: Player, event: EventFact) -> impl IntoView {
 }
 
 /// Includes the content, because an edit can give a sequence number to a different event.
-fn row(event: &EventFact) -> (u32, u64, String, String) {
-    (event.seq, event.at.0, event.place.clone(), event.text.clone())
+fn row_key(event: &EventView) -> (u32, u64, String, String) {
+    (event.seq, event.at.0, event.node_name.clone(), event.text.clone())
 }
 
 #[component]
-pub fn EventList(player: Player, #[prop(into)] events: Signal<Vec<EventFact>>) -> impl IntoView {
+pub fn EventList(player: Player, #[prop(into)] events: Signal<Vec<EventView>>) -> impl IntoView {
     view! {
         <ol class="events">
-            <For each=move || events.get() key=row let:event>
+            <For each=move || events.get() key=row_key let:event>
                 <EventLine player=player event=event />
             </For>
         </ol>
@@ -57,28 +57,28 @@ pub fn EventList(player: Player, #[prop(into)] events: Signal<Vec<EventFact>>) -
 }
 
 /// Collapses consecutive identical events on a node into the last one, with a count.
-fn gathered(chain: Vec<EventFact>) -> Vec<EventFact> {
-    let mut lines: Vec<(EventFact, usize)> = Vec::new();
+fn collapse_repeats(chain: Vec<EventView>) -> Vec<EventView> {
+    let mut lines: Vec<(EventView, usize)> = Vec::new();
     for event in chain {
         match lines.last_mut() {
-            Some((line, times)) if line.place == event.place && line.text == event.text => {
-                (*line, *times) = (event, *times + 1);
+            Some((line, count)) if line.node_name == event.node_name && line.text == event.text => {
+                (*line, *count) = (event, *count + 1);
             }
             _ => lines.push((event, 1)),
         }
     }
-    let told = |(event, times): (EventFact, usize)| match times {
+    let with_count = |(event, count): (EventView, usize)| match count {
         1 => event,
-        _ => EventFact { text: format!("{}, {times} times", event.text), ..event },
+        _ => EventView { text: format!("{}, {count} times", event.text), ..event },
     };
-    lines.into_iter().map(told).collect()
+    lines.into_iter().map(with_count).collect()
 }
 
 /// The causal chain of an event, root cause first.
 #[component]
-pub fn Why(player: Player, seq: u32) -> impl IntoView {
-    let chain = player.watch_slowly(move |session| session.why(seq));
-    let took = move || {
+pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
+    let chain = player.watch_run(move |session| session.causal_chain(seq));
+    let summary = move || {
         chain.with(|chain| match chain.as_slice() {
             [first, .., last] if last.at > first.at => {
                 let duration = unit::time((last.at.0 - first.at.0) as f64);
@@ -89,8 +89,8 @@ pub fn Why(player: Player, seq: u32) -> impl IntoView {
     };
     view! {
         <div class="why" data-role="why">
-            <h3>"Why? " <span class="quiet">{took}</span></h3>
-            <div class="chain"><EventList player=player events=Signal::derive(move || gathered(chain.get())) /></div>
+            <h3>"Why? " <span class="quiet">{summary}</span></h3>
+            <div class="chain"><EventList player=player events=Signal::derive(move || collapse_repeats(chain.get())) /></div>
         </div>
     }
 }
@@ -98,30 +98,30 @@ pub fn Why(player: Player, seq: u32) -> impl IntoView {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::player::fact::{NodeId, Time, What};
+    use crate::player::fact::{EventCategory, NodeId, Time};
 
-    fn line(seq: u32, text: &str) -> EventFact {
-        EventFact {
+    fn line(seq: u32, text: &str) -> EventView {
+        EventView {
             seq,
             at: Time(u64::from(seq)),
             node: NodeId(0),
-            place: "n1".to_owned(),
+            node_name: "n1".to_owned(),
             cause: None,
-            lane: Lane::Wire,
-            what: What::Rang,
+            lane: TimelineLane::Network,
+            category: EventCategory::TimerFired,
             kind: "rang",
             text: text.to_owned(),
         }
     }
 
     #[test]
-    fn an_event_of_another_run_is_another_row_whatever_its_number() {
-        assert_eq!(row(&line(7, "crashes")), row(&line(7, "crashes")));
-        assert_ne!(row(&line(7, "crashes")), row(&line(7, "starts")));
+    fn row_key_depends_on_content() {
+        assert_eq!(row_key(&line(7, "crashes")), row_key(&line(7, "crashes")));
+        assert_ne!(row_key(&line(7, "crashes")), row_key(&line(7, "starts")));
     }
 
     #[test]
-    fn what_happens_again_and_again_stands_once() {
+    fn collapses_repeated_events() {
         let chain = vec![
             line(1, "starts"),
             line(2, "hello"),
@@ -129,8 +129,8 @@ mod tests {
             line(7, "hello"),
             line(8, "joins"),
         ];
-        let told = gathered(chain);
-        let told: Vec<_> = told.iter().map(|event| (event.seq, &*event.text)).collect();
-        assert_eq!(told, [(1, "starts"), (7, "hello, 3 times"), (8, "joins")]);
+        let collapsed = collapse_repeats(chain);
+        let collapsed: Vec<_> = collapsed.iter().map(|event| (event.seq, &*event.text)).collect();
+        assert_eq!(collapsed, [(1, "starts"), (7, "hello, 3 times"), (8, "joins")]);
     }
 }

@@ -4,24 +4,29 @@ use leptos::prelude::*;
 use std::fmt::Write as _;
 
 use crate::player::Player;
-use shardlab_layout::point::short;
+use shardlab_layout::point::format_px;
 
 /// A utilization bar, and a stack with one line per doubling of the queue.
 #[component]
 pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
-    let load = player.see(move |scene| {
-        let node = scene.nodes.get(id as usize)?;
+    let load = player.watch_snapshot(move |snapshot| {
+        let node = snapshot.nodes.get(id as usize)?;
         Some((node.busy / 10_000, node.queue?.checked_ilog2().map_or(0, |log| log.min(7) + 1)))
     });
     let bar = move |percent: u32| {
-        let (radius, share) = (radius.get(), f64::from(percent) / 100.0);
-        format!("M{} {}h{}", short(-radius / 2.0), short(radius * 0.58), short(radius * share))
+        let (radius, fraction) = (radius.get(), f64::from(percent) / 100.0);
+        format!(
+            "M{} {}h{}",
+            format_px(-radius / 2.0),
+            format_px(radius * 0.58),
+            format_px(radius * fraction)
+        )
     };
     let stack = move || {
         let (radius, mut path) = (radius.get(), String::new());
         for line in 0..load.get().map_or(0, |load| load.1) {
             let y = radius * 0.7 - f64::from(line) * 3.5;
-            let _ = write!(path, "M{} {}h-7", short(-radius - 7.0), short(y));
+            let _ = write!(path, "M{} {}h-7", format_px(-radius - 7.0), format_px(y));
         }
         path
     };

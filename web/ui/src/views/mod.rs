@@ -5,10 +5,10 @@
 pub mod action;
 pub mod badge;
 pub mod chart;
+pub mod display;
 pub mod event;
-pub mod form;
 pub mod gauge;
+pub mod glyph;
 pub mod matrix;
 pub mod row;
 pub mod sort;
-pub mod word;

@@ -4,36 +4,38 @@ use leptos::prelude::*;
 
 /// The sort column and whether the order is descending. Initially unsorted.
 #[derive(Clone, Copy)]
-pub struct Sort(RwSignal<Option<(usize, bool)>>);
+pub struct TableSort(RwSignal<Option<(usize, bool)>>);
 
-impl Default for Sort {
+impl Default for TableSort {
     fn default() -> Self {
         Self(RwSignal::new(None))
     }
 }
 
-impl Sort {
+impl TableSort {
     /// `value` takes a column index and a row index.
-    pub fn rows(self, count: usize, value: &dyn Fn(usize, usize) -> f64) -> Vec<usize> {
-        let mut places: Vec<usize> = (0..count).collect();
-        if let Some((column, down)) = self.0.get() {
-            let sign = if down { -1.0 } else { 1.0 };
-            places.sort_by(|one, other| {
-                (sign * value(column, *one)).total_cmp(&(sign * value(column, *other)))
-            });
+    pub fn sorted_indices(self, count: usize, value: &dyn Fn(usize, usize) -> f64) -> Vec<usize> {
+        let mut indices: Vec<usize> = (0..count).collect();
+        if let Some((column, descending)) = self.0.get() {
+            let sign = if descending { -1.0 } else { 1.0 };
+            indices
+                .sort_by(|a, b| (sign * value(column, *a)).total_cmp(&(sign * value(column, *b))));
         }
-        places
+        indices
     }
 
-    pub fn head(self, at: usize, name: &str, words: AnyView) -> impl IntoView + use<> {
-        let down = move || self.0.get().filter(|by| by.0 == at).map(|by| by.1);
-        let told = move || down().map(|down| if down { "descending" } else { "ascending" });
-        let sign = move || down().map_or("↕", |down| if down { "↓" } else { "↑" });
+    pub fn header(self, column: usize, name: &str, content: AnyView) -> impl IntoView + use<> {
+        let descending = move || self.0.get().filter(|by| by.0 == column).map(|by| by.1);
+        let aria_sort = move || {
+            descending().map(|descending| if descending { "descending" } else { "ascending" })
+        };
+        let sign =
+            move || descending().map_or("↕", |descending| if descending { "↓" } else { "↑" });
         view! {
-            <th scope="col" aria-sort=told>
-                {words}
+            <th scope="col" aria-sort=aria_sort>
+                {content}
                 <button type="button" class="sorts" data-role="metrics-sort" aria-label=format!("Sort by {name}")
-                    on:click=move |_| self.0.update(|by| *by = Some((at, *by == Some((at, false)))))>{sign}</button>
+                    on:click=move |_| self.0.update(|by| *by = Some((column, *by == Some((column, false)))))>{sign}</button>
             </th>
         }
     }

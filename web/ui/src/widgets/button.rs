@@ -40,7 +40,7 @@ pub fn Button(
             data-role=role_name
             aria-label=move || bare.then(|| label.get())
             aria-keyshortcuts=(!key.is_empty()).then_some(key)
-            aria-pressed=move || pressed.map(|held| held.get().to_string())
+            aria-pressed=move || pressed.map(|state| state.get().to_string())
             disabled=move || disabled.get()
             on:click=move |_| on_press.run(())
         >

@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 
-fn strokes(name: &str) -> &'static str {
+fn stroke_path(name: &str) -> &'static str {
     match name {
         "back" => "M10 3L5 8l5 5",
         "step" => "M4 3.5l5 4.5-5 4.5zM12 3.5v9",
@@ -46,7 +46,7 @@ fn strokes(name: &str) -> &'static str {
     }
 }
 
-fn solids(name: &str) -> &'static str {
+fn fill_path(name: &str) -> &'static str {
     match name {
         "play" => "M4 2.600v10.800L13 8z",
         "pause" => "M4 3h2.800v10H4zM9.200 3H12v10H9.200z",
@@ -62,8 +62,8 @@ fn solids(name: &str) -> &'static str {
 pub fn Icon(#[prop(into)] name: Signal<String>) -> impl IntoView {
     view! {
         <svg class="icon-drawing" viewBox="0 0 16 16" aria-hidden="true">
-            <path d=move || strokes(&name.get())></path>
-            <path class="solid" d=move || solids(&name.get())></path>
+            <path d=move || stroke_path(&name.get())></path>
+            <path class="solid" d=move || fill_path(&name.get())></path>
         </svg>
     }
 }

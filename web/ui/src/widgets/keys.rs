@@ -28,11 +28,11 @@ pub fn KeyHelp(
                 <dl>
                     {keys
                         .iter()
-                        .map(|(key, what)| {
+                        .map(|(key, description)| {
                             view! {
                                 <div>
                                     <dt>{key.split(' ').map(|one| view! { <kbd>{one}</kbd> " " }).collect_view()}</dt>
-                                    <dd>{*what}</dd>
+                                    <dd>{*description}</dd>
                                 </div>
                             }
                         })
@@ -45,14 +45,14 @@ pub fn KeyHelp(
 
 /// Maps a navigation key to an index below `count` and consumes the event. Page keys move by a
 /// tenth.
-pub fn walk(event: &KeyboardEvent, at: Option<usize>, count: usize) -> Option<usize> {
+pub fn navigate(event: &KeyboardEvent, current: Option<usize>, count: usize) -> Option<usize> {
     let (last, page) = (count.checked_sub(1)?, (count / 10).max(1));
-    let on = |by: usize| at.map_or(0, |at| (at + by).min(last));
-    let back = |by: usize| at.map_or(last, |at| at.saturating_sub(by));
+    let forward = |step: usize| current.map_or(0, |current| (current + step).min(last));
+    let back = |step: usize| current.map_or(last, |current| current.saturating_sub(step));
     let next = match event.key().as_str() {
-        "ArrowRight" | "ArrowUp" => on(1),
+        "ArrowRight" | "ArrowUp" => forward(1),
         "ArrowLeft" | "ArrowDown" => back(1),
-        "PageUp" => on(page),
+        "PageUp" => forward(page),
         "PageDown" => back(page),
         "Home" => 0,
         "End" => last,

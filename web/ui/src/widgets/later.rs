@@ -6,7 +6,7 @@ use std::time::Duration;
 /// Renders its children after yielding to the event loop.
 #[component]
 pub fn Later(children: ChildrenFn) -> impl IntoView {
-    let due = RwSignal::new(false);
-    set_timeout(move || _ = due.try_set(true), Duration::ZERO);
-    view! { <Show when=move || due.get()>{children()}</Show> }
+    let ready = RwSignal::new(false);
+    set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
+    view! { <Show when=move || ready.get()>{children()}</Show> }
 }

@@ -9,13 +9,15 @@ use web_sys::Element;
 
 /// The client width and height of an element, in whole pixels; zero until it is mounted.
 #[must_use]
-pub fn size_of<E: ElementType<Output: JsCast + Clone>>(node: NodeRef<E>) -> Memo<(f64, f64)> {
+pub fn use_element_size<E: ElementType<Output: JsCast + Clone>>(
+    node: NodeRef<E>,
+) -> Memo<(f64, f64)> {
     observe_size(element(node))
 }
 
 /// Whether an element intersects the viewport.
 #[must_use]
-pub fn in_sight<E: ElementType<Output: JsCast + Clone>>(node: NodeRef<E>) -> Memo<bool> {
+pub fn use_visibility<E: ElementType<Output: JsCast + Clone>>(node: NodeRef<E>) -> Memo<bool> {
     observe_visibility(element(node))
 }
 

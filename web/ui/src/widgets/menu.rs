@@ -18,7 +18,7 @@ pub fn Menu(
 ) -> impl IntoView {
     let open = RwSignal::new(false);
     let node = NodeRef::<html::Div>::new();
-    let left = move |event: FocusEvent| {
+    let on_focus_out = move |event: FocusEvent| {
         let inside = node.get_untracked().is_some_and(|element| {
             let next =
                 event.related_target().and_then(|target| target.dyn_into::<web_sys::Node>().ok());
@@ -28,14 +28,14 @@ pub fn Menu(
             open.set(false);
         }
     };
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         if event.key() == "Escape" && open.get_untracked() {
             event.stop_propagation();
             open.set(false);
         }
     };
     view! {
-        <div class="menu" node_ref=node on:focusout=left on:keydown=key>
+        <div class="menu" node_ref=node on:focusout=on_focus_out on:keydown=on_keydown>
             <button
                 type="button"
                 class=if worded { "button plain" } else { "button plain icon" }

@@ -7,7 +7,7 @@ pub mod fold;
 pub mod icon;
 pub mod keys;
 pub mod later;
-pub mod live;
+pub mod live_region;
 pub mod measure;
 pub mod media;
 pub mod menu;

@@ -5,23 +5,23 @@ use leptos::prelude::*;
 use super::icon::Icon;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Tone {
+pub enum NoticeLevel {
     #[default]
-    Plain,
-    Good,
-    Fault,
+    Info,
+    Success,
+    Error,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notice {
-    pub tone: Tone,
-    pub words: String,
+    pub level: NoticeLevel,
+    pub message: String,
 }
 
 impl Notice {
     #[must_use]
-    pub fn new(tone: Tone, words: impl Into<String>) -> Self {
-        Self { tone, words: words.into() }
+    pub fn new(level: NoticeLevel, message: impl Into<String>) -> Self {
+        Self { level, message: message.into() }
     }
 }
 
@@ -33,16 +33,16 @@ pub fn NoticeBar(notice: RwSignal<Option<Notice>>) -> impl IntoView {
             {move || {
                 notice
                     .get()
-                    .map(|said| {
-                        let (class, mark) = match said.tone {
-                            Tone::Plain => ("notice", "i"),
-                            Tone::Good => ("notice good", "✓"),
-                            Tone::Fault => ("notice fault", "!"),
+                    .map(|current| {
+                        let (class, symbol) = match current.level {
+                            NoticeLevel::Info => ("notice", "i"),
+                            NoticeLevel::Success => ("notice good", "✓"),
+                            NoticeLevel::Error => ("notice fault", "!"),
                         };
                         view! {
                             <div class=class>
-                                <span class="notice-mark" aria-hidden="true">{mark}</span>
-                                <p>{said.words}</p>
+                                <span class="notice-mark" aria-hidden="true">{symbol}</span>
+                                <p>{current.message}</p>
                                 <button
                                     type="button"
                                     class="button plain icon small"

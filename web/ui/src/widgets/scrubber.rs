@@ -6,14 +6,14 @@ use wasm_bindgen::JsCast;
 use web_sys::{KeyboardEvent, PointerEvent};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Scrub {
+pub enum ScrubAction {
     /// Seeks to a fraction of the visible range.
     To(f64),
     /// Moves by a signed fraction of the visible range.
     By(f64),
     Start,
     End,
-    Done,
+    Release,
 }
 
 #[component]
@@ -27,19 +27,19 @@ pub fn Scrubber(
     /// Current and end time in milliseconds, for screen readers.
     #[prop(into)]
     values: Signal<(f64, f64)>,
-    #[prop(into)] on_scrub: Callback<Scrub>,
+    #[prop(into)] on_scrub: Callback<ScrubAction>,
     children: Children,
 ) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
-    let held = RwSignal::new(false);
-    let go = move |event: &PointerEvent| {
+    let dragging = RwSignal::new(false);
+    let seek = move |event: &PointerEvent| {
         if let Some(element) = node.get_untracked() {
             let bounds = element.get_bounding_client_rect();
             let x = f64::from(event.client_x()) - bounds.left();
-            on_scrub.run(Scrub::To((x / bounds.width().max(1.0)).clamp(0.0, 1.0)));
+            on_scrub.run(ScrubAction::To((x / bounds.width().max(1.0)).clamp(0.0, 1.0)));
         }
     };
-    let down = move |event: PointerEvent| {
+    let on_pointer_down = move |event: PointerEvent| {
         if event.button() != 0 {
             return;
         }
@@ -53,38 +53,38 @@ pub fn Scrubber(
         if let Some(element) = node.get_untracked() {
             let _ = element.set_pointer_capture(event.pointer_id());
         }
-        held.set(true);
-        go(&event);
+        dragging.set(true);
+        seek(&event);
     };
     let release = move |_: PointerEvent| {
-        if held.get_untracked() {
-            held.set(false);
-            on_scrub.run(Scrub::Done);
+        if dragging.get_untracked() {
+            dragging.set(false);
+            on_scrub.run(ScrubAction::Release);
         }
     };
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         let step = if event.shift_key() { 0.1 } else { 0.01 };
-        let wish = match event.key().as_str() {
-            "ArrowLeft" | "ArrowDown" => Scrub::By(-step),
-            "ArrowRight" | "ArrowUp" => Scrub::By(step),
-            "PageDown" => Scrub::By(-0.1),
-            "PageUp" => Scrub::By(0.1),
-            "Home" => Scrub::Start,
-            "End" => Scrub::End,
+        let action = match event.key().as_str() {
+            "ArrowLeft" | "ArrowDown" => ScrubAction::By(-step),
+            "ArrowRight" | "ArrowUp" => ScrubAction::By(step),
+            "PageDown" => ScrubAction::By(-0.1),
+            "PageUp" => ScrubAction::By(0.1),
+            "Home" => ScrubAction::Start,
+            "End" => ScrubAction::End,
             _ => return,
         };
         event.prevent_default();
         event.stop_propagation();
-        on_scrub.run(wish);
+        on_scrub.run(action);
     };
     view! {
         <div
             class="scrubber"
-            class:held=move || held.get()
+            class:held=move || dragging.get()
             node_ref=node
             data-role="scrubber"
-            on:pointerdown=down
-            on:pointermove=move |event| if held.get_untracked() { go(&event) }
+            on:pointerdown=on_pointer_down
+            on:pointermove=move |event| if dragging.get_untracked() { seek(&event) }
             on:pointerup=release
             on:pointercancel=release
         >
@@ -95,12 +95,12 @@ pub fn Scrubber(
                 tabindex="0"
                 aria-label="Moment of the run, in milliseconds"
                 aria-valuemin="0"
-                aria-valuemax=move || millis(values.get().1)
-                aria-valuenow=move || millis(values.get().0)
+                aria-valuemax=move || three_decimals(values.get().1)
+                aria-valuenow=move || three_decimals(values.get().0)
                 aria-valuetext=move || said.get()
                 data-role="playhead"
-                on:keydown=key
-                style:transform=move || format!("translateX({}cqw)", millis(share.get() * 100.0))
+                on:keydown=on_keydown
+                style:transform=move || format!("translateX({}cqw)", three_decimals(share.get() * 100.0))
                 style:display=move || if (0.0..=1.0).contains(&share.get()) { "block" } else { "none" }
             ></div>
         </div>
@@ -108,7 +108,7 @@ pub fn Scrubber(
 }
 
 /// Clamps negative values to zero.
-fn millis(value: f64) -> String {
-    let parts = (value.max(0.0) * 1000.0).round() as u64;
-    format!("{}.{:03}", parts / 1000, parts % 1000)
+fn three_decimals(value: f64) -> String {
+    let thousandths = (value.max(0.0) * 1000.0).round() as u64;
+    format!("{}.{:03}", thousandths / 1000, thousandths % 1000)
 }

@@ -38,7 +38,7 @@ impl PanelWidth {
 
 /// A splitter that resizes a panel by dragging or with the arrow keys.
 #[component]
-pub fn Border(
+pub fn Splitter(
     label: &'static str,
     width: PanelWidth,
     /// The panel is to the right of the splitter.
@@ -46,40 +46,40 @@ pub fn Border(
     right: bool,
 ) -> impl IntoView {
     let PanelWidth { pixels: width, limits, store } = width;
-    let held = RwSignal::new(None::<(f64, f64)>);
+    let drag_start = RwSignal::new(None::<(f64, f64)>);
     let node = NodeRef::<html::Div>::new();
     let sign = if right { -1.0 } else { 1.0 };
-    let change = move |next: f64| {
+    let resize = move |next: f64| {
         store.set((next.clamp(limits.0, limits.1) as i32).to_string());
     };
-    let down = move |event: PointerEvent| {
+    let on_pointer_down = move |event: PointerEvent| {
         if let Some(element) = node.get_untracked() {
             let _ = element.set_pointer_capture(event.pointer_id());
         }
-        held.set(Some((f64::from(event.client_x()), width.get_untracked())));
+        drag_start.set(Some((f64::from(event.client_x()), width.get_untracked())));
     };
     let drag = move |event: PointerEvent| {
-        if let Some((x, before)) = held.get_untracked() {
-            change(before + (f64::from(event.client_x()) - x) * sign);
+        if let Some((x, start_width)) = drag_start.get_untracked() {
+            resize(start_width + (f64::from(event.client_x()) - x) * sign);
         }
     };
     let release = move |_: PointerEvent| {
-        held.set(None);
+        drag_start.set(None);
     };
-    let key = move |event: KeyboardEvent| {
-        let by = match event.key().as_str() {
+    let on_keydown = move |event: KeyboardEvent| {
+        let delta = match event.key().as_str() {
             "ArrowLeft" => -16.0,
             "ArrowRight" => 16.0,
             _ => return,
         };
         event.prevent_default();
         event.stop_propagation();
-        change(width.get_untracked() + by * sign);
+        resize(width.get_untracked() + delta * sign);
     };
     view! {
         <div
             class="border"
-            class:held=move || held.get().is_some()
+            class:held=move || drag_start.get().is_some()
             node_ref=node
             role="separator"
             tabindex="0"
@@ -88,11 +88,11 @@ pub fn Border(
             aria-valuemin=(limits.0 as i64).to_string()
             aria-valuemax=(limits.1 as i64).to_string()
             aria-valuenow=move || (width.get() as i64).to_string()
-            on:pointerdown=down
+            on:pointerdown=on_pointer_down
             on:pointermove=drag
             on:pointerup=release
             on:pointercancel=release
-            on:keydown=key
+            on:keydown=on_keydown
         ></div>
     }
 }

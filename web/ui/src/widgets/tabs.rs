@@ -13,14 +13,14 @@ pub fn Tabs(
     chosen: RwSignal<&'static str>,
 ) -> impl IntoView {
     let names: Vec<&'static str> = tabs.iter().map(|tab| tab.0).collect();
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         let count = names.len();
-        let Some(place) = names.iter().position(|name| *name == chosen.get_untracked()) else {
+        let Some(index) = names.iter().position(|name| *name == chosen.get_untracked()) else {
             return;
         };
         let next = match event.key().as_str() {
-            "ArrowLeft" => (place + count - 1) % count,
-            "ArrowRight" => (place + 1) % count,
+            "ArrowLeft" => (index + count - 1) % count,
+            "ArrowRight" => (index + 1) % count,
             "Home" => 0,
             "End" => count - 1,
             _ => return,
@@ -34,10 +34,10 @@ pub fn Tabs(
         }
     };
     view! {
-        <div class="tabs" role="tablist" aria-label=label on:keydown=key>
+        <div class="tabs" role="tablist" aria-label=label on:keydown=on_keydown>
             {tabs
                 .into_iter()
-                .map(|(name, words)| {
+                .map(|(name, text)| {
                     view! {
                         <button
                             type="button"
@@ -47,9 +47,9 @@ pub fn Tabs(
                             aria-controls=format!("panel-{name}")
                             aria-selected=move || (chosen.get() == name).to_string()
                             tabindex=move || if chosen.get() == name { "0" } else { "-1" }
-                            on:click=move |_| { chosen.set(name); make_room(name); }
+                            on:click=move |_| { chosen.set(name); scroll_panel_into_view(name); }
                         >
-                            {words}
+                            {text}
                         </button>
                     }
                 })
@@ -59,7 +59,7 @@ pub fn Tabs(
 }
 
 /// The panel of a tab near the bottom of the viewport would otherwise open off screen.
-fn make_room(name: &str) -> Option<()> {
+fn scroll_panel_into_view(name: &str) -> Option<()> {
     let top =
         document().get_element_by_id(&format!("tab-{name}"))?.get_bounding_client_rect().top();
     let height = window().inner_height().ok()?.as_f64()?;

@@ -6,15 +6,15 @@ use shardlab_runtime::session::Session;
 use shardlab_testkit::{events, metric, metric_millionths, run, violations};
 
 use crate::LABS;
-use crate::transfers::{one, wrong};
+use crate::transfers::{bank_violations, single_transfer};
 
-const NOTHING: [String; 0] = [];
+const NO_VIOLATIONS: [String; 0] = [];
 
 /// With replication each write is a consensus round: two message delays, a sync and one append per
 /// follower. Messages between groups still match Gray and Lamport's count, plus one acknowledgment
 /// per shard.
 #[test]
-fn over_groups_parallel_commits_save_one_round_of_consensus() {
+fn parallel_commits_save_one_consensus_round() {
     for (n, replicas) in [(2, 3), (5, 3), (3, 5)] {
         // Columns: message delays and consensus rounds until the response, inter-group messages,
         // forced rounds, total rounds.
@@ -24,101 +24,111 @@ fn over_groups_parallel_commits_save_one_round_of_consensus() {
             ("parallel", 4, 1, 3 * n, n, Some(2 * n)),
             ("calvin", 4, 1, 3 * n, 1, None),
         ] {
-            let text = one(
+            let scenario = single_transfer(
                 &format!("{protocol}, {replicas} replicas"),
                 n as u32,
                 "disk sync 0ms\nend 1s\n",
             );
-            let text = text.replace("at 10ms", "at 200ms").replace("latency 1ms", "latency 10ms");
-            let session = run(LABS, &text);
-            assert_eq!(violations(&session), NOTHING);
+            let scenario =
+                scenario.replace("at 10ms", "at 200ms").replace("latency 1ms", "latency 10ms");
+            let session = run(LABS, &scenario);
+            assert_eq!(violations(&session), NO_VIOLATIONS);
             assert_eq!(
                 metric_millionths(&session, "latency") / 1_000,
                 (delays + 2 * rounds) * 10,
-                "{text}"
+                "{scenario}"
             );
-            assert_eq!(metric(&session, "transfer-messages"), messages, "{text}");
-            assert_eq!(metric(&session, "transfer-writes"), forced, "{text}");
+            assert_eq!(metric(&session, "transfer-messages"), messages, "{scenario}");
+            assert_eq!(metric(&session, "transfer-writes"), forced, "{scenario}");
             let late = events(&session).into_iter().filter(|it| it.at.0 >= 200_000);
             let appends =
                 late.filter(|it| it.kind == "sent" && it.text.contains("append")).count() as i64;
-            assert!(all.is_none_or(|all| appends == all * (replicas - 1)), "{appends}\n{text}");
+            assert!(all.is_none_or(|all| appends == all * (replicas - 1)), "{appends}\n{scenario}");
         }
     }
 }
 
 /// Crashes each node at each of its events during a transfer with concurrent audits. A later
 /// transfer and audit must succeed, even if a replica stays down.
-fn crash_everywhere(how: &str, laws: &str) {
-    let day = |faults: &str| {
+fn assert_survives_every_crash_point(options: &str, invariants: &str) {
+    let build_scenario = |faults: &str| {
         let audits = "at 31ms audit\nat 35ms audit\nat 2s pay 1 from 1 to 2\nat 2300ms audit";
-        let more = format!("{audits}\n{faults}end 2400ms\nexpect no-lock-left\n{laws}");
-        one(how, 2, &more).replace("at 10ms pay 60", "at 30ms pay 40")
+        let extra = format!("{audits}\n{faults}end 2400ms\nexpect no-lock-left\n{invariants}");
+        single_transfer(options, 2, &extra).replace("at 10ms pay 60", "at 30ms pay 40")
     };
-    let whole = events(&run(LABS, &day("")));
-    let until = if how.contains("timeout") { 90_000 } else { 60_000 };
-    let during = whole.iter().filter(|it| (30_000..until).contains(&it.at.0));
-    let mut moments: Vec<_> =
-        during.flat_map(|it| [(&it.place, it.at.0), (&it.place, it.at.0 + 1)]).collect();
-    moments.retain(|(node, _)| !node.is_empty());
-    moments.sort_unstable();
-    moments.dedup();
+    let baseline = events(&run(LABS, &build_scenario("")));
+    let until = if options.contains("timeout") { 90_000 } else { 60_000 };
+    let during = baseline.iter().filter(|it| (30_000..until).contains(&it.at.0));
+    let mut crash_points: Vec<_> =
+        during.flat_map(|it| [(&it.node_name, it.at.0), (&it.node_name, it.at.0 + 1)]).collect();
+    crash_points.retain(|(node, _)| !node.is_empty());
+    crash_points.sort_unstable();
+    crash_points.dedup();
     let mut outcomes = [0, 0];
-    for (node, at) in &moments {
-        let is_replica = how.contains("replicas") && *node != "c";
-        for back in [Some(at + 2_000), (!is_replica).then_some(at + 900_000)] {
-            let restart = back.map(|at| format!("at {at}us restart {node}\n")).unwrap_or_default();
-            let text = day(&format!("at {at}us crash {node}\n{restart}"));
-            let mut session = run(LABS, &text);
-            assert_eq!(violations(&session), NOTHING, "{text}");
+    for (node, at) in &crash_points {
+        let is_replica = options.contains("replicas") && *node != "c";
+        for restart_at in [Some(at + 2_000), (!is_replica).then_some(at + 900_000)] {
+            let restart =
+                restart_at.map(|at| format!("at {at}us restart {node}\n")).unwrap_or_default();
+            let scenario = build_scenario(&format!("at {at}us crash {node}\n{restart}"));
+            let mut session = run(LABS, &scenario);
+            assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");
             session.seek(Time(2_400_000));
             let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
-            let got = bank.shards[1].accounts.last().expect("n2 has account 2").balance;
-            assert!(got == 101 || got == 141, "account 2 has {got}\n{text}");
+            let balance = bank.shards[1].accounts.last().expect("n2 has account 2").balance;
+            assert!(balance == 101 || balance == 141, "account 2 has {balance}\n{scenario}");
             let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
-            assert_eq!(bank.audit, sums.collect::<Vec<i64>>(), "{text}");
-            outcomes[usize::from(got == 141)] += 1;
+            assert_eq!(bank.audit, sums.collect::<Vec<i64>>(), "{scenario}");
+            outcomes[usize::from(balance == 141)] += 1;
         }
     }
-    println!("{how}: {outcomes:?} crashes after which it was aborted, and committed");
-    assert!(outcomes[0] > 0 && outcomes[1] > 0, "{how}: {outcomes:?}");
+    println!("{options}: {outcomes:?} crashes after which it was aborted, and committed");
+    assert!(outcomes[0] > 0 && outcomes[1] > 0, "{options}: {outcomes:?}");
 }
 
-const OF_AUDITS: &str = "expect one-snapshot\nexpect fresh-audits\n";
+const AUDIT_INVARIANTS: &str = "expect one-snapshot\nexpect fresh-audits\n";
 
 #[test]
 fn audits_see_one_snapshot_after_a_crash_at_any_moment() {
     for protocol in ["two-phase", "percolator", "two-phase, at-client", "percolator, at-client"] {
         for clock in ["snapshot-reads", "hybrid 2ms", "commit-wait 2ms"] {
-            crash_everywhere(&format!("{protocol}, {clock}"), OF_AUDITS);
+            assert_survives_every_crash_point(&format!("{protocol}, {clock}"), AUDIT_INVARIANTS);
         }
     }
-    for place in ["", ", at-first", ", at-client"] {
-        crash_everywhere(&format!("parallel, hybrid 2ms{place}"), OF_AUDITS);
+    for coordinator in ["", ", at-first", ", at-client"] {
+        assert_survives_every_crash_point(
+            &format!("parallel, hybrid 2ms{coordinator}"),
+            AUDIT_INVARIANTS,
+        );
     }
-    crash_everywhere("calvin, snapshot-reads", OF_AUDITS);
-    crash_everywhere("two-phase, lock-order, hybrid 2ms", OF_AUDITS);
+    assert_survives_every_crash_point("calvin, snapshot-reads", AUDIT_INVARIANTS);
+    assert_survives_every_crash_point("two-phase, lock-order, hybrid 2ms", AUDIT_INVARIANTS);
 }
 
 #[test]
-fn groups_do_not_block_when_a_replica_falls_for_good_at_any_moment() {
-    for how in ["two-phase, commit-wait 2ms", "percolator, hybrid 2ms", "calvin, snapshot-reads"] {
-        crash_everywhere(&format!("{how}, 3 replicas"), OF_AUDITS);
+fn raft_groups_survive_permanent_replica_crash() {
+    for options in
+        ["two-phase, commit-wait 2ms", "percolator, hybrid 2ms", "calvin, snapshot-reads"]
+    {
+        assert_survives_every_crash_point(&format!("{options}, 3 replicas"), AUDIT_INVARIANTS);
     }
-    crash_everywhere("parallel, 3 replicas", "");
-    crash_everywhere("parallel, hybrid 2ms, 3 replicas", OF_AUDITS);
+    assert_survives_every_crash_point("parallel, 3 replicas", "");
+    assert_survives_every_crash_point("parallel, hybrid 2ms, 3 replicas", AUDIT_INVARIANTS);
 }
 
 #[test]
 fn shares_add_up_after_a_crash_at_any_moment() {
-    crash_everywhere("escrow, timeout 40ms", "expect stock-drift = 0\n");
-    crash_everywhere("counters, timeout 40ms", "expect stock-drift = 0\n");
+    assert_survives_every_crash_point("escrow, timeout 40ms", "expect stock-drift = 0\n");
+    assert_survives_every_crash_point("counters, timeout 40ms", "expect stock-drift = 0\n");
 }
 
 #[test]
 fn a_commit_waits_twice_the_bound_and_an_oracle_costs_two_round_trips() {
-    let latency = |how: &str| {
-        metric_millionths(&run(LABS, &one(how, 2, "disk sync 0ms\nend 1s\n")), "latency") / 1_000
+    let latency = |options: &str| {
+        metric_millionths(
+            &run(LABS, &single_transfer(options, 2, "disk sync 0ms\nend 1s\n")),
+            "latency",
+        ) / 1_000
     };
     let hybrid = latency("percolator, hybrid 7ms");
     assert_eq!(latency("percolator, commit-wait 7ms"), hybrid + 14);
@@ -129,7 +139,7 @@ fn a_commit_waits_twice_the_bound_and_an_oracle_costs_two_round_trips() {
 /// vote below that read.
 #[test]
 fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
-    let text = "transfers 2 shards, 2 accounts, two-phase, hybrid 1ms
+    let scenario = "transfers 2 shards, 2 accounts, two-phase, hybrid 1ms
         link c n2 latency 100ms
         skew c 1s
         at 100ms audit
@@ -138,7 +148,7 @@ fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
         at 120ms pay 30 from 1 to 2
         expect audits = 1
         expect one-snapshot";
-    assert_eq!(wrong(text), NOTHING);
+    assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
 /// Both shards prepare with widely skewed clocks, and the coordinator stays down. Each derives the
@@ -146,9 +156,9 @@ fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
 /// of the transfer or none.
 #[test]
 fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
-    for (ahead, falls) in [("n1", ""), ("n2", ""), ("n1", "n1"), ("n1", "n2"), ("n2", "n1")] {
-        let crash = format!("at 200ms crash {falls}\nat 300ms restart {falls}");
-        let text = format!(
+    for (ahead, crashed) in [("n1", ""), ("n2", ""), ("n1", "n1"), ("n1", "n2"), ("n2", "n1")] {
+        let crash = format!("at 200ms crash {crashed}\nat 300ms restart {crashed}");
+        let scenario = format!(
             "transfers 2 shards, 2 accounts, parallel, hybrid 1ms
             network latency 10ms
             skew {ahead} 3s
@@ -161,14 +171,14 @@ fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
             expect audits = 2
             expect doubt-time > 0ms
             expect one-snapshot",
-            if falls.is_empty() { "" } else { &crash }
+            if crashed.is_empty() { "" } else { &crash }
         );
-        let mut session = run(LABS, &text.replace("            ", ""));
-        assert_eq!(violations(&session), NOTHING, "{text}");
+        let mut session = run(LABS, &scenario.replace("            ", ""));
+        assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");
         for (at, sums) in [(3_000_000, [100, 100]), (5_000_000, [70, 130])] {
             session.seek(Time(at));
             let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
-            assert_eq!(bank.audit, sums, "{text}");
+            assert_eq!(bank.audit, sums, "{scenario}");
         }
     }
 }
@@ -177,7 +187,7 @@ fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
 /// transfer. The auditor hears only from n1.
 #[test]
 fn a_deposed_leader_answers_no_audit() {
-    let text = "transfers 2 shards, 2 accounts, two-phase, 3 replicas
+    let scenario = "transfers 2 shards, 2 accounts, two-phase, 3 replicas
         clock n1 drift -50%
         at 50ms cut n3 n4 -> c
         at 620ms cut n1 | n3 n4
@@ -185,36 +195,36 @@ fn a_deposed_leader_answers_no_audit() {
         at 1050ms audit
         expect transferred = 1
         expect audits = 0";
-    assert_eq!(wrong(text), NOTHING);
+    assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
 /// The oracle's replies are duplicated, and some are delayed.
 #[test]
-fn a_late_copy_of_the_first_timestamp_is_not_that_of_the_commit() {
-    let text = "transfers 2 shards, 200 accounts, 16 clients, 4 auditors, percolator, snapshot-reads, until 2s
+fn duplicate_start_timestamp_is_not_used_for_commit() {
+    let scenario = "transfers 2 shards, 200 accounts, 16 clients, 4 auditors, percolator, snapshot-reads, until 2s
         link coordinator oracle latency 1ms..100ms, duplicate 100%
         link c n2 latency 60ms
         expect one-snapshot";
-    assert_eq!(wrong(text), NOTHING);
+    assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
 /// The second transfer waits for account 1 and will drain account 3, which is unlocked meanwhile.
 #[test]
-fn under_calvin_nobody_overtakes_a_transfer_that_waits() {
-    let text = "transfers 2 shards, 4 accounts, calvin
+fn calvin_does_not_overtake_blocked_transfer() {
+    let scenario = "transfers 2 shards, 4 accounts, calvin
         link n1 n2 latency 50ms
         at 100ms pay 1 from 2 to 1
         at 105ms pay 100 from 3 to 1
         at 110ms pay 10 from 3 to 4
         at 115ms pay 10 from 3 to 4
         expect transferred = 2";
-    assert_eq!(wrong(text), NOTHING);
+    assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
 /// The sequencer crashes before sequence number 1 is durable, then reassigns it.
 #[test]
-fn an_audit_gets_no_place_that_a_crash_can_take_back() {
-    let text = "transfers 3 shards, 3 accounts, calvin, snapshot-reads
+fn audit_reads_only_at_durable_sequence_numbers() {
+    let scenario = "transfers 3 shards, 3 accounts, calvin, snapshot-reads
         disk sync 20ms
         at 100ms pay 1 from 1 to 2
         at 105ms audit
@@ -224,13 +234,13 @@ fn an_audit_gets_no_place_that_a_crash_can_take_back() {
         at 300ms pay 7 from 2 to 3
         at 2s audit
         expect one-snapshot";
-    assert_eq!(wrong(text), NOTHING);
+    assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
 /// n1 crashes while logging a grant, then spends its entire share.
 #[test]
-fn a_grant_is_told_only_once_it_is_on_the_disk() {
-    let text = "transfers 2 shards, 3 accounts, escrow, timeout 20ms
+fn escrow_grant_is_durable_before_it_is_sent() {
+    let scenario = "transfers 2 shards, 3 accounts, escrow, timeout 20ms
         disk n1 sync 50ms
         at 5ms pay 50 from 1 to 2
         at 50ms crash n1
@@ -239,31 +249,32 @@ fn a_grant_is_told_only_once_it_is_on_the_disk() {
         at 100ms pay 50 from 1 to 3
         at 100ms pay 25 from 1 to 2
         expect transferred = 2";
-    assert_eq!(wrong(text), NOTHING);
+    assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
 /// All withdrawals go to n2, which holds half of the balance.
 #[test]
 fn escrow_refuses_beyond_its_share_until_it_is_granted_more() {
-    let text = "transfers 2 shards, 2 accounts, escrow
+    let scenario = "transfers 2 shards, 2 accounts, escrow
         at 10ms pay 50 from 1 to 2
         at 20ms pay 20 from 1 to 2
         at 1s pay 20 from 1 to 2";
-    assert_eq!(wrong(&format!("{text}\nexpect transferred = 2")), NOTHING);
-    let counted = text.replace("escrow", "counters");
-    assert_eq!(wrong(&format!("{counted}\nexpect transferred = 3")), NOTHING);
+    assert_eq!(bank_violations(&format!("{scenario}\nexpect transferred = 2")), NO_VIOLATIONS);
+    let counted = scenario.replace("escrow", "counters");
+    assert_eq!(bank_violations(&format!("{counted}\nexpect transferred = 3")), NO_VIOLATIONS);
 }
 
 #[test]
-fn counters_drift_apart_behind_a_cut_and_agree_after_it() {
-    let day = |more: &str| {
+fn counters_diverge_in_partition_and_converge_after_heal() {
+    let build_scenario = |extra: &str| {
         let pay = "at 10ms pay 70 from 1 to 2\nat 1s pay 60 from 1 to 3";
         run(
             LABS,
-            &format!("transfers 2 shards, counters\nat 1ms cut n1 | n2\n{pay}\n{more}end 3s\n"),
+            &format!("transfers 2 shards, counters\nat 1ms cut n1 | n2\n{pay}\n{extra}end 3s\n"),
         )
     };
-    let found = |more| ["stock-drift", "oversold"].map(|word| metric(&day(more), word));
+    let found =
+        |extra| ["stock-drift", "oversold"].map(|word| metric(&build_scenario(extra), word));
     assert_eq!(found(""), [70, 30]);
     assert_eq!(found("at 2s heal\n"), [0, 30]);
     assert_eq!(found("at 500ms heal\n"), [0, 0]);
@@ -275,15 +286,16 @@ fn a_snapshot_that_is_too_old_fails() {
     let bank = "transfers 2 shards, 2000 accounts, 16 clients, calvin, snapshot-reads";
     for (delay, audits) in [(50, 1), (400, 0)] {
         let links = format!("network latency 1ms\nlink c n2 latency {delay}ms");
-        let session = run(LABS, &format!("{bank}\n{links}\nat 10ms audit\nend 900ms\n{OF_AUDITS}"));
-        assert_eq!(violations(&session), NOTHING);
+        let session =
+            run(LABS, &format!("{bank}\n{links}\nat 10ms audit\nend 900ms\n{AUDIT_INVARIANTS}"));
+        assert_eq!(violations(&session), NO_VIOLATIONS);
         assert_eq!(metric(&session, "audits"), audits);
     }
 }
 
 #[test]
-fn options_that_do_not_go_together_are_refused() {
-    for how in [
+fn incompatible_options_are_rejected() {
+    for options in [
         "saga, snapshot-reads",
         "saga, hybrid 1ms",
         "parallel, snapshot-reads",
@@ -294,8 +306,8 @@ fn options_that_do_not_go_together_are_refused() {
         "escrow, at-client",
         "escrow\nat 1ms pay 1 from 2 to 3",
     ] {
-        let problems =
-            Session::open(LABS, &format!("transfers 3 shards, {how}\nend 1s\n")).diagnostics();
-        assert!(problems.iter().any(|it| !it.mild), "{how}");
+        let diagnostics =
+            Session::open(LABS, &format!("transfers 3 shards, {options}\nend 1s\n")).diagnostics();
+        assert!(diagnostics.iter().any(|it| !it.is_warning), "{options}");
     }
 }

@@ -10,11 +10,11 @@ const RELIABLE: &str = "network latency 1ms..3ms\n";
 const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
 const UNORDERED: &str = "network latency 1ms..40ms, duplicate 20%, reorder 50%\n";
 
-fn bank(seed: u64, network: &str, shape: &str, story: &str) -> Session {
+fn run_bank(seed: u64, network: &str, topology: &str, script: &str) -> Session {
     let session = run(
         LABS,
         &format!(
-            "seed {seed}\n{network}transfers {shape}, 12 accounts = 100, two-phase, snapshot-reads\n{story}\nend 6s\n\
+            "seed {seed}\n{network}transfers {topology}, 12 accounts = 100, two-phase, snapshot-reads\n{script}\nend 6s\n\
         expect bank-total\nexpect all-or-nothing\nexpect true-answers\n"
         ),
     );
@@ -25,51 +25,62 @@ fn bank(seed: u64, network: &str, shape: &str, story: &str) -> Session {
 #[test]
 fn transactions_test01_single_basic() {
     // Both accounts are on one shard.
-    bank(1, RELIABLE, "2 shards, 3 replicas", "at 1s pay 30 from 1 to 3\nexpect transferred = 1");
+    run_bank(
+        1,
+        RELIABLE,
+        "2 shards, 3 replicas",
+        "at 1s pay 30 from 1 to 3\nexpect transferred = 1",
+    );
 }
 
 #[test]
 fn transactions_test02_multi_basic() {
-    bank(1, RELIABLE, "2 shards, 3 replicas", "at 1s pay 30 from 1 to 2\nexpect transferred = 1");
+    run_bank(
+        1,
+        RELIABLE,
+        "2 shards, 3 replicas",
+        "at 1s pay 30 from 1 to 2\nexpect transferred = 1",
+    );
 }
 
 #[test]
 fn transactions_test03_no_progress() {
-    let story = "at 1s pay 30 from 1 to 2\nat 2s cut n1 | n2\nat 3s pay 30 from 1 to 2\nexpect transferred = 1";
-    bank(1, RELIABLE, "2 shards, at-first", story);
+    let script = "at 1s pay 30 from 1 to 2\nat 2s cut n1 | n2\nat 3s pay 30 from 1 to 2\nexpect transferred = 1";
+    run_bank(1, RELIABLE, "2 shards, at-first", script);
 }
 
 #[test]
 fn transactions_test04_to_test06_put_get_isolation() {
     for network in [RELIABLE, LOSSY] {
-        let story = "expect one-snapshot\nexpect transferred > 0\nexpect audits > 0";
-        bank(1, network, "3 shards, 3 replicas, 5 clients, 1 auditor, until 4s", story);
+        let script = "expect one-snapshot\nexpect transferred > 0\nexpect audits > 0";
+        run_bank(1, network, "3 shards, 3 replicas, 5 clients, 1 auditor, until 4s", script);
     }
 }
 
 #[test]
 fn transactions_test07_constant_movement() {
-    use crate::migration::{accounts, by_the_trace};
+    use crate::migration::{accounts, balances_from_trace};
     for network in [RELIABLE, LOSSY] {
-        let story =
+        let script =
             "expect one-snapshot\nexpect no-lock-left\nexpect relocated > 0\nexpect misrouted > 0";
-        let shape = "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
-        let session = bank(1, network, shape, story);
+        let topology =
+            "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
+        let session = run_bank(1, network, topology, script);
         let found: Vec<i64> = accounts(&session).iter().map(|it| it.2).collect();
-        assert_eq!(found, by_the_trace(&session, 12, 100));
+        assert_eq!(found, balances_from_trace(&session, 12, 100));
     }
 }
 
 #[test]
 fn transactions_test08_to_test12_searches() {
     for seed in scale::seeds(8, 0..=19) {
-        let shape =
+        let topology =
             ["2 shards, 2 clients, 1 auditor", "2 shards, 3 replicas, 2 clients, 1 auditor"]
                 [seed as usize % 2];
-        bank(
+        run_bank(
             seed,
             UNORDERED,
-            &format!("{shape}, until 4s"),
+            &format!("{topology}, until 4s"),
             "expect one-snapshot\nexpect no-lock-left",
         );
     }

@@ -5,9 +5,9 @@ use shardlab_runtime::session::Session;
 use shardlab_testkit::{events, metric_millionths, run, violations};
 
 use crate::LABS;
-use crate::transfers::moments;
+use crate::transfers::crash_points;
 
-const LAWS: &str = "\
+const INVARIANTS: &str = "\
 expect bank-total
 expect all-or-nothing
 expect true-answers
@@ -15,9 +15,9 @@ expect never-overdrawn
 expect no-lock-left
 ";
 
-fn held(text: &str) -> Session {
-    let session = run(LABS, &format!("{text}\n{LAWS}"));
-    assert_eq!(violations(&session), [""; 0], "{text}");
+fn run_checked(scenario: &str) -> Session {
+    let session = run(LABS, &format!("{scenario}\n{INVARIANTS}"));
+    assert_eq!(violations(&session), [""; 0], "{scenario}");
     session
 }
 
@@ -33,17 +33,22 @@ pub(crate) fn accounts(session: &Session) -> Vec<(u32, usize, i64)> {
 }
 
 /// Computes the expected balances by replaying the committed transfers.
-pub(crate) fn by_the_trace(session: &Session, count: usize, first: i64) -> Vec<i64> {
+pub(crate) fn balances_from_trace(
+    session: &Session,
+    count: usize,
+    initial_balance: i64,
+) -> Vec<i64> {
     let events = events(session);
-    let (mut wanted, mut balances) = (std::collections::BTreeMap::new(), vec![first; count]);
+    let (mut requested, mut balances) =
+        (std::collections::BTreeMap::new(), vec![initial_balance; count]);
     for event in &events {
         if let Some((name, legs)) =
             event.text.strip_prefix("wants ").and_then(|it| it.split_once(": "))
         {
-            wanted.insert(name, legs);
+            requested.insert(name, legs);
         }
         let name = event.text.strip_suffix(" is committed").filter(|it| it.starts_with("transfer"));
-        let Some(legs) = name.and_then(|name| wanted.remove(name)) else { continue };
+        let Some(legs) = name.and_then(|name| requested.remove(name)) else { continue };
         let numbers: Vec<usize> = legs.split(' ').filter_map(|word| word.parse().ok()).collect();
         let [amount, from, to] = numbers[..] else { panic!("{legs} is between two accounts") };
         balances[from - 1] -= amount as i64;
@@ -55,8 +60,8 @@ pub(crate) fn by_the_trace(session: &Session, count: usize, first: i64) -> Vec<i
 const BANK: &str = "network latency 1ms\ntransfers 3 shards, 3 accounts = 100, two-phase";
 
 #[test]
-fn an_account_takes_its_money_along_and_clients_follow_it() {
-    let session = held(&format!(
+fn migration_keeps_balance_and_redirects_clients() {
+    let session = run_checked(&format!(
         "{BANK}\nat 100ms pay 30 from 1 to 2\nat 200ms relocate 1 to n2\nat 300ms relocate 1 to n3\n\
          at 400ms crash c\nat 450ms restart c\nat 500ms pay 70 from 1 to 2\nat 600ms pay 1 from 1 to 2\nend 2s"
     ));
@@ -68,8 +73,8 @@ fn an_account_takes_its_money_along_and_clients_follow_it() {
 }
 
 #[test]
-fn an_account_comes_back_and_one_that_is_there_stays() {
-    let session = held(&format!(
+fn migration_back_succeeds_and_to_same_shard_is_noop() {
+    let session = run_checked(&format!(
         "{BANK}, until 50ms\nat 100ms relocate 1 to n2\nat 200ms relocate 1 to n1\nat 300ms relocate 1 to n1\n\
          at 400ms pay 5 from 1 to 3\nend 2s"
     ));
@@ -79,75 +84,82 @@ fn an_account_comes_back_and_one_that_is_there_stays() {
 
 /// Sweeps the migration's start time from before the transfer to after it.
 #[test]
-fn a_move_and_a_transfer_of_one_account_both_happen() {
-    for how in ["", ", lock-wait", ", lock-order", ", at-first", ", at-client", ", hybrid 1ms"] {
+fn concurrent_migration_and_transfer_both_commit() {
+    for options in ["", ", lock-wait", ", lock-order", ", at-first", ", at-client", ", hybrid 1ms"]
+    {
         for at in (88_000..112_000).step_by(500) {
-            let session = held(&format!(
-                "{BANK}{how}\nat 100ms pay 30 from 1 to 2\nat {at}us relocate 2 to n1\nend 3s"
+            let session = run_checked(&format!(
+                "{BANK}{options}\nat 100ms pay 30 from 1 to 2\nat {at}us relocate 2 to n1\nend 3s"
             ));
-            assert_eq!(accounts(&session), [(1, 1, 70), (2, 1, 130), (3, 3, 100)], "{how} {at}");
+            assert_eq!(
+                accounts(&session),
+                [(1, 1, 70), (2, 1, 130), (3, 3, 100)],
+                "{options} {at}"
+            );
         }
     }
 }
 
 #[test]
-fn whoever_falls_at_any_moment_of_a_move_the_account_is_on_one_shard() {
-    for how in ["", ", at-first", ", snapshot-reads", ", 3 replicas"] {
-        let text = format!("{BANK}{how}\nat 50ms pay 30 from 1 to 2\nat 100ms relocate 1 to n2\n");
-        let whole = run(LABS, &format!("{text}end 125ms"));
-        let (mut stayed, mut went) = (0, 0);
+fn migration_is_atomic_at_every_crash_point() {
+    for options in ["", ", at-first", ", snapshot-reads", ", 3 replicas"] {
+        let scenario =
+            format!("{BANK}{options}\nat 50ms pay 30 from 1 to 2\nat 100ms relocate 1 to n2\n");
+        let baseline = run(LABS, &format!("{scenario}end 125ms"));
+        let (mut stayed, mut moved) = (0, 0);
         for node in ["n1", "n2", "coordinator", "oracle", "c"] {
-            for at in moments(&whole, node).into_iter().filter(|at| *at >= 100_000) {
-                for back in [at + 20_000, at + 900_000] {
-                    let text = format!(
-                        "{text}at {at}us crash {node}\nat {back}us restart {node}\nat 2s pay 70 from 1 to 3\nend 4s"
+            for at in crash_points(&baseline, node).into_iter().filter(|at| *at >= 100_000) {
+                for restart_at in [at + 20_000, at + 900_000] {
+                    let scenario = format!(
+                        "{scenario}at {at}us crash {node}\nat {restart_at}us restart {node}\nat 2s pay 70 from 1 to 3\nend 4s"
                     );
-                    let found = accounts(&held(&text));
-                    assert_eq!(found[1..], [(2, 2, 130), (3, 3, 170)], "{text}");
+                    let found = accounts(&run_checked(&scenario));
+                    assert_eq!(found[1..], [(2, 2, 130), (3, 3, 170)], "{scenario}");
                     match found[0] {
                         (1, 1, 0) => stayed += 1,
-                        (1, 2, 0) => went += 1,
-                        other => panic!("{other:?}\n{text}"),
+                        (1, 2, 0) => moved += 1,
+                        other => panic!("{other:?}\n{scenario}"),
                     }
                 }
             }
         }
-        println!("two-phase{how}: the account stayed {stayed} times and went {went} times");
-        assert!(stayed > 0 && went > 20);
+        println!("two-phase{options}: the account stayed {stayed} times and went {moved} times");
+        assert!(stayed > 0 && moved > 20);
     }
 }
 
 #[test]
-fn a_move_that_cannot_be_is_refused_at_its_line() {
-    for (how, order, why) in [
+fn invalid_migration_is_reported_at_its_line() {
+    for (options, command, message) in [
         ("saga", "relocate 1 to n2", "two-phase only"),
         ("two-phase", "relocate 1 to n4", "n1 to n3"),
         ("two-phase", "relocate 13 to n1", "no account 13"),
         ("two-phase", "relocate 1 to n0", "To which shard"),
         ("two-phase", "relocate 1", "To which shard"),
     ] {
-        let problems =
-            Session::open(LABS, &format!("transfers {how}\nat 1s {order}\n")).diagnostics();
-        let is_said =
-            problems.iter().any(|it| it.line == 2 && !it.mild && it.message.contains(why));
-        assert!(is_said, "{problems:?}");
+        let diagnostics =
+            Session::open(LABS, &format!("transfers {options}\nat 1s {command}\n")).diagnostics();
+        let is_reported = diagnostics
+            .iter()
+            .any(|it| it.line == 2 && !it.is_warning && it.message.contains(message));
+        assert!(is_reported, "{diagnostics:?}");
     }
-    let problems = Session::open(LABS, "transfers calvin, 1 mover\n").diagnostics();
-    assert!(problems[0].message.contains("two-phase only"), "{problems:?}");
+    let diagnostics = Session::open(LABS, "transfers calvin, 1 mover\n").diagnostics();
+    assert!(diagnostics[0].message.contains("two-phase only"), "{diagnostics:?}");
 }
 
 #[test]
-fn a_shard_that_was_emptied_by_orders_can_be_turned_off() {
-    let story = "at 100ms relocate 1 to n2\nat 200ms crash n1\nat 300ms pay 5 from 1 to 3\nend 2s";
-    let session = held(&format!("{BANK}\n{story}"));
+fn drained_shard_can_be_shut_down() {
+    let script = "at 100ms relocate 1 to n2\nat 200ms crash n1\nat 300ms pay 5 from 1 to 3\nend 2s";
+    let session = run_checked(&format!("{BANK}\n{script}"));
     assert_eq!(accounts(&session), [(1, 2, 95), (2, 2, 100), (3, 3, 105)]);
     // Migration messages do not count toward transfer cost.
     assert_eq!(metric_millionths(&session, "transfer-messages"), 8_000_000);
 }
 
 #[test]
-fn a_lost_forwarding_address_is_no_lack_of_money() {
-    let session = held(&format!(
+fn lost_forwarding_address_reports_missing_account() {
+    let session = run_checked(&format!(
         "{BANK}\nat 100ms relocate 1 to n2\nat 200ms crash c\nat 300ms wipe n1\nat 400ms restart n1\n\
          at 400ms restart c\nat 500ms pay 5 from 1 to 3\nend 2s"
     ));
@@ -157,7 +169,7 @@ fn a_lost_forwarding_address_is_no_lack_of_money() {
 /// The destination never prepared. The checker must notice the loss of an empty account, and
 /// redirects must terminate.
 #[test]
-fn an_operator_who_forces_half_of_a_move_loses_the_account() {
+fn heuristic_commit_at_source_loses_account() {
     let session = run(
         LABS,
         &format!(

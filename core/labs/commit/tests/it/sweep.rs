@@ -3,12 +3,12 @@
 use shardlab_base::{Rng, Time};
 use shardlab_lab_commit::{Process, fact};
 use shardlab_runtime::session::Session;
-use shardlab_runtime::session::measure::computed;
+use shardlab_runtime::session::benchmark::run_events;
 use shardlab_testkit::{bugs, counters, run, scale};
 
 use crate::LABS;
 
-const DAY: &str = "\
+const SCENARIO_TEMPLATE: &str = "\
 network  WEATHER
 nemesis  MIX, every 200ms..900ms, lasting 50ms..900ms, from 200ms, until 6s
 end      20s
@@ -59,7 +59,7 @@ const AUDITED: [&str; 23] = [
     "3 replicas, escrow, stock 2000",
 ];
 
-const MOVING: [&str; 7] = [
+const MIGRATING: [&str; 7] = [
     "two-phase, snapshot-reads, 2 movers",
     "two-phase, hybrid 20ms, at-first, 1 mover",
     "two-phase, lock-wait, commit-wait 20ms, 2 movers",
@@ -69,7 +69,7 @@ const MOVING: [&str; 7] = [
     "3 replicas, two-phase, at-first, 1 mover",
 ];
 
-const UNLOGGED: [&str; 5] = [
+const PARALLEL_SNAPSHOTS: [&str; 5] = [
     "parallel, hybrid 20ms",
     "parallel, hybrid 20ms, at-first, across 3",
     "parallel, hybrid 20ms, at-client",
@@ -77,7 +77,7 @@ const UNLOGGED: [&str; 5] = [
     "3 replicas, parallel, hybrid 20ms, at-first",
 ];
 
-const MIXES: [&str; 4] = [
+const FAULT_MIXES: [&str; 4] = [
     "crash blackout pause cut one-way lose duplicate reorder slow tear double",
     "mix",
     "crash tear pause cut",
@@ -85,89 +85,97 @@ const MIXES: [&str; 4] = [
 ];
 
 /// On the slow links, messages sent before a crash arrive after the restart.
-const WEATHERS: [&str; 3] = [
+const NETWORKS: [&str; 3] = [
     "latency 1ms..3ms",
     "latency 1ms..100ms, duplicate 30%",
     "latency longtail 5ms p99 100ms, duplicate 100%, loss 1%",
 ];
 
 /// Crashes of the coordinator and oracle, which the nemesis does not target.
-fn falls(seed: u64, bank: &str) -> String {
-    let (mut rng, mut text, mut at) = (Rng::derive(seed, 0x7466), String::new(), 300);
+fn coordinator_crashes(seed: u64, bank: &str) -> String {
+    let (mut rng, mut scenario, mut at) = (Rng::derive(seed, 0x7466), String::new(), 300);
     let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
     let first = match () {
         () if has(&["at-client"]) => "c",
         () if has(&["at-first", "escrow", "counters"]) => "n1",
         () => "coordinator",
     };
-    let asks = has(&["percolator", "snapshot-reads"]) && !has(&["hybrid", "commit-wait", "calvin"]);
-    let other = if asks { "oracle" } else { first };
+    let uses_oracle =
+        has(&["percolator", "snapshot-reads"]) && !has(&["hybrid", "commit-wait", "calvin"]);
+    let other = if uses_oracle { "oracle" } else { first };
     while at < 5_000 {
         at += rng.between(200, 2_000);
         let name = if rng.below(2) == 0 { first } else { other };
-        let back = at + rng.between(1, 900);
-        text += &format!("at {at}ms crash {name}\nat {back}ms restart {name}\n");
-        at = back;
+        let restart_at = at + rng.between(1, 900);
+        scenario += &format!("at {at}ms crash {name}\nat {restart_at}ms restart {name}\n");
+        at = restart_at;
     }
-    text
+    scenario
 }
 
-fn day(seed: u64, bank: &str, more: &str) -> String {
-    let mix = MIXES[(seed / 9 % 4) as usize];
-    let weather = WEATHERS[(seed / 36 % 3) as usize];
-    let (falls, day) = (falls(seed, bank), DAY.replace("MIX", mix).replace("WEATHER", weather));
+fn fault_scenario(seed: u64, bank: &str, extra: &str) -> String {
+    let mix = FAULT_MIXES[(seed / 9 % 4) as usize];
+    let network = NETWORKS[(seed / 36 % 3) as usize];
+    let (coordinator_crashes, fault_scenario) = (
+        coordinator_crashes(seed, bank),
+        SCENARIO_TEMPLATE.replace("MIX", mix).replace("WEATHER", network),
+    );
     // Audits count as transactions, and are serializable only with snapshot reads.
     let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
     let has_snapshots = has(&["snapshot-reads", "20ms"]) || !has(&["auditors"]);
     let is_serial = has_snapshots && !has(&["saga", "queued"]);
     let serial = if is_serial { "expect serializable-transfers\n" } else { "" };
-    format!("seed {seed}\n{bank}\n{more}{day}{serial}{falls}")
+    format!("seed {seed}\n{bank}\n{extra}{fault_scenario}{serial}{coordinator_crashes}")
 }
 
 /// Adds audits and clock jumps within the bound. The `mix` nemesis exceeds the bound, so audits may
 /// then be stale, but never fractured.
-fn audited_day(seed: u64, how: &str, more: &str) -> String {
+fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
     let bank =
-        format!("transfers 3 shards, 12 accounts = 20, 4 clients, 2 auditors, {how}, until 7s");
-    let mut text = day(seed, &bank, more).replace("end      20s", "end      15s");
-    let has_clocks = how.contains("20ms");
+        format!("transfers 3 shards, 12 accounts = 20, 4 clients, 2 auditors, {options}, until 7s");
+    let mut scenario = fault_scenario(seed, &bank, extra).replace("end      20s", "end      15s");
+    let has_clocks = options.contains("20ms");
     let mut rng = Rng::derive(seed, 0x636c);
     for node in ["n1", "n2", "n3", "c"].iter().filter(|_| has_clocks) {
-        let mut off = 0;
+        let mut offset = 0;
         for at in [100, 1_500, 3_000, 4_500] {
             let next = rng.between(0, 40) as i64 - 20;
-            text += &format!("at {at}ms skew {node} {}ms\n", next - off);
-            off = next;
+            scenario += &format!("at {at}ms skew {node} {}ms\n", next - offset);
+            offset = next;
         }
     }
-    if has_clocks || how.contains("snapshot-reads") {
-        text += "expect one-snapshot\n";
+    if has_clocks || options.contains("snapshot-reads") {
+        scenario += "expect one-snapshot\n";
     }
-    if how.contains("snapshot-reads") || (has_clocks && !text.contains("mix,")) {
-        text += "expect fresh-audits\n";
+    if options.contains("snapshot-reads") || (has_clocks && !scenario.contains("mix,")) {
+        scenario += "expect fresh-audits\n";
     }
-    if how.contains("lock-order") {
-        text += "expect lock-cycles = 0\n";
+    if options.contains("lock-order") {
+        scenario += "expect lock-cycles = 0\n";
     }
-    if how.contains("counters") {
-        text = text.replace("never-overdrawn", "stock-drift = 0");
+    if options.contains("counters") {
+        scenario = scenario.replace("never-overdrawn", "stock-drift = 0");
     }
-    text + "every 300ms from 12s until 14s audit\n"
+    scenario + "every 300ms from 12s until 14s audit\n"
 }
 
 /// All faults have healed and no new transfer starts.
-const CALM: Time = Time(7_000_000);
+const FAULTS_END: Time = Time(7_000_000);
 
 /// On a slowed long-tail link, a rare message takes 20 s and blocks those behind it, like a
 /// partition. Returns the scenario with the recovery period counted from that message's arrival.
-fn prolonged(text: &str) -> Option<String> {
-    let mut session = computed(LABS, text, u32::MAX);
-    session.seek(CALM);
-    let last = session.snapshot().flights.iter().map(|it| it.due).max()?;
-    let late = Some(last.since(CALM).0 / 1_000_000).filter(|seconds| *seconds >= 3)?;
+fn extend_for_late_message(scenario: &str) -> Option<String> {
+    let mut session = run_events(LABS, scenario, u32::MAX);
+    session.seek(FAULTS_END);
+    let last = session.snapshot().in_flight.iter().map(|it| it.due).max()?;
+    let late = Some(last.since(FAULTS_END).0 / 1_000_000).filter(|seconds| *seconds >= 3)?;
     let end = session.end().0 / 1_000_000;
-    let text = text.replace(&format!("end      {end}s"), &format!("end      {}s", end + late));
-    Some(text.replace("from 12s until 14s", &format!("from {}s until {}s", 12 + late, 14 + late)))
+    let scenario =
+        scenario.replace(&format!("end      {end}s"), &format!("end      {}s", end + late));
+    Some(
+        scenario
+            .replace("from 12s until 14s", &format!("from {}s until {}s", 12 + late, 14 + late)),
+    )
 }
 
 /// Whether nothing is partial or queued, every account exists once, and the last audit matches the
@@ -179,95 +187,104 @@ fn has_recovered(session: &mut Session) -> bool {
     let sums: Vec<i64> = sums.collect();
     let is_idle = bank.shards.iter().all(|it| it.queued == 0);
     let numbers = crate::migration::accounts(session).into_iter().map(|it| it.0);
-    let is_whole = bank.stock.is_some() || numbers.eq(1..=12);
-    is_idle && is_whole && sums.iter().sum::<i64>() == bank.total && bank.audit == sums
+    let has_all_accounts = bank.stock.is_some() || numbers.eq(1..=12);
+    is_idle && has_all_accounts && sums.iter().sum::<i64>() == bank.total && bank.audit == sums
 }
 
 /// Returns the number of committed transfers and the violations.
-fn play(text: &str) -> (u64, Vec<String>) {
-    let mut session = run(LABS, text);
-    let [done] = counters(&session, ["transferred"]);
+fn run_scenario(scenario: &str) -> (u64, Vec<String>) {
+    let mut session = run(LABS, scenario);
+    let [committed] = counters(&session, ["transferred"]);
     let verdicts = session.verdicts().into_iter();
     // Heavy faults may leave an invariant untested. Serializability must be tested once transfers
     // commit, unless an account is shared.
-    let has_order = done > 10 && !text.contains("escrow") && !text.contains("counters");
-    let is_owed = |law: &str| has_order && law.contains("serializable-transfers");
-    let wrong =
-        verdicts.filter(|it| it.holds != Some(true) && (!it.is_untested() || is_owed(&it.text)));
-    let mut wrong: Vec<_> = wrong.map(|it| format!("{}: {}", it.text, it.reason)).collect();
-    let may_be_stale = text.contains("skew") && !text.contains("fresh-audits");
-    if text.contains("auditors") && !may_be_stale && !has_recovered(&mut session) {
-        wrong.push("the cluster has not recovered".into());
+    let has_order =
+        committed > 10 && !scenario.contains("escrow") && !scenario.contains("counters");
+    let must_be_tested =
+        |invariant: &str| has_order && invariant.contains("serializable-transfers");
+    let failures = verdicts
+        .filter(|it| it.holds != Some(true) && (!it.is_untested() || must_be_tested(&it.text)));
+    let mut failures: Vec<_> = failures.map(|it| format!("{}: {}", it.text, it.reason)).collect();
+    let may_be_stale = scenario.contains("skew") && !scenario.contains("fresh-audits");
+    if scenario.contains("auditors") && !may_be_stale && !has_recovered(&mut session) {
+        failures.push("the cluster has not recovered".into());
     }
-    (done, wrong)
+    (committed, failures)
 }
 
 /// Like `run_scenario`, but annotates a failure that a longer recovery period would avoid. It still
 /// fails.
-fn play_out(text: &str) -> (u64, Vec<String>) {
-    let (done, mut wrong) = play(text);
-    if !wrong.is_empty() && prolonged(text).is_some_and(|longer| play(&longer).1.is_empty()) {
-        wrong[0] += " It holds if its time to recover counts from its slowest message.";
+fn run_and_diagnose(scenario: &str) -> (u64, Vec<String>) {
+    let (committed, mut failures) = run_scenario(scenario);
+    if !failures.is_empty()
+        && extend_for_late_message(scenario)
+            .is_some_and(|longer| run_scenario(&longer).1.is_empty())
+    {
+        failures[0] += " It holds if its time to recover counts from its slowest message.";
     }
-    (done, wrong)
+    (committed, failures)
 }
 
-fn off_at_end(text: &str) -> Option<u64> {
-    let session = computed(LABS, text, u32::MAX);
+fn final_imbalance(scenario: &str) -> Option<u64> {
+    let session = run_events(LABS, scenario, u32::MAX);
     let view = session.final_views::<Process>().next()?;
-    view.counts()?.off(view.site.now()).most.last().copied()
+    view.lab_metrics()?.imbalance_series(view.cluster.now()).peaks.last().copied()
 }
 
 #[test]
-fn what_a_leader_has_not_told_does_not_stay_in_the_chart() {
+fn events_lost_in_failover_leave_no_imbalance() {
     for seed in [19, 42, 62, 88] {
-        let day = audited_day(seed, AUDITED[seed as usize % AUDITED.len()], "");
-        assert_eq!(off_at_end(&day), Some(0), "{day}");
+        let fault_scenario = audited_scenario(seed, AUDITED[seed as usize % AUDITED.len()], "");
+        assert_eq!(final_imbalance(&fault_scenario), Some(0), "{fault_scenario}");
     }
 }
 
 #[test]
-fn a_day_is_prolonged_only_for_a_message_that_is_still_under_way() {
-    let of = |seed| day(seed, BANKS[7], "").replace(MIXES[2], MIXES[0]);
-    assert!(play_out(&of(2_797)).1[0].ends_with("from its slowest message."));
-    assert_eq!(prolonged(&of(7)), None);
+fn run_is_extended_only_for_in_flight_message() {
+    let scenario_for =
+        |seed| fault_scenario(seed, BANKS[7], "").replace(FAULT_MIXES[2], FAULT_MIXES[0]);
+    assert!(run_and_diagnose(&scenario_for(2_797)).1[0].ends_with("from its slowest message."));
+    assert_eq!(extend_for_late_message(&scenario_for(7)), None);
 }
 
 #[test]
-fn whatever_the_seed_no_money_is_made_or_lost_and_no_lock_left() {
-    sweep(&scale::seeds(BANKS.len(), 1..=180), |seed| day(seed, BANKS[(seed % 9) as usize], ""));
+fn random_faults_conserve_money_and_release_locks() {
+    sweep(&scale::seeds(BANKS.len(), 1..=180), |seed| {
+        fault_scenario(seed, BANKS[(seed % 9) as usize], "")
+    });
 }
 
 #[test]
-fn whatever_the_seed_audits_are_right_and_groups_recover() {
+fn random_faults_keep_audits_correct_and_groups_recover() {
     sweep(&scale::seeds(8, 1..=90), |seed| {
-        audited_day(seed, AUDITED[seed as usize % AUDITED.len()], "")
+        audited_scenario(seed, AUDITED[seed as usize % AUDITED.len()], "")
     });
 }
 
 #[test]
-fn whatever_the_seed_accounts_move_and_none_is_lost() {
+fn random_faults_lose_no_migrating_account() {
     sweep(&scale::seeds(5, 1..=30), |seed| {
-        audited_day(seed, MOVING[seed as usize % MOVING.len()], "")
+        audited_scenario(seed, MIGRATING[seed as usize % MIGRATING.len()], "")
     });
 }
 
 #[test]
-fn whatever_the_seed_parallel_commits_have_snapshots() {
+fn random_faults_keep_parallel_commit_snapshots_consistent() {
     sweep(&scale::seeds(5, 1..=30), |seed| {
-        audited_day(seed, UNLOGGED[seed as usize % UNLOGGED.len()], "")
+        audited_scenario(seed, PARALLEL_SNAPSHOTS[seed as usize % PARALLEL_SNAPSHOTS.len()], "")
     });
 }
 
-fn sweep(seeds: &[u64], day: fn(u64) -> String) {
+fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
     // Where locks hide partial transfers, readers must never see a wrong total.
-    let of = |seed| {
-        let text = day(seed);
-        let shows = ["saga", "calvin", "queued", "escrow"].iter().any(|word| text.contains(word));
-        if shows { text } else { text + "expect wrong-time = 0ms\n" }
+    let scenario_for = |seed| {
+        let scenario = fault_scenario(seed);
+        let exposes_partial_state =
+            ["saga", "calvin", "queued", "escrow"].iter().any(|word| scenario.contains(word));
+        if exposes_partial_state { scenario } else { scenario + "expect wrong-time = 0ms\n" }
     };
     let [transfers] = shardlab_testkit::sweep(seeds, |seed| {
-        let (transfers, violations) = play_out(&of(seed));
+        let (transfers, violations) = run_and_diagnose(&scenario_for(seed));
         ([transfers], violations)
     });
     assert!(scale::is_replay() || transfers > seeds.len() as u64 * 50);
@@ -275,8 +292,8 @@ fn sweep(seeds: &[u64], day: fn(u64) -> String) {
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
-fn each_mistake_is_found() {
-    for (mistake, bank) in [
+fn planted_bugs_are_detected() {
+    for (bug_name, bank) in [
         ("prepare-unlogged", 0),
         ("commit-unlogged", 0),
         ("forget-commit", 0),
@@ -287,19 +304,20 @@ fn each_mistake_is_found() {
         ("undo-twice", 4),
     ] {
         // A slow sync widens the window between sending and durability.
-        let bug = format!("bug {mistake}\ndisk sync 40ms\n");
-        let wrong = |seed: &u64| !play(&day(*seed, BANKS[bank], &bug)).1.is_empty();
-        let found = (1..=60).find(wrong);
-        println!("{mistake}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 60 days"));
-        bugs::assert_shrinks_when_soaking(LABS, &day(seed, BANKS[bank], &bug));
+        let bug = format!("bug {bug_name}\ndisk sync 40ms\n");
+        let failures =
+            |seed: &u64| !run_scenario(&fault_scenario(*seed, BANKS[bank], &bug)).1.is_empty();
+        let found = (1..=60).find(failures);
+        println!("{bug_name}: found with seed {found:?}");
+        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 60 days"));
+        bugs::assert_shrinks_when_soaking(LABS, &fault_scenario(seed, BANKS[bank], &bug));
     }
 }
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
-fn each_wrong_audit_is_found_and_mistakes_in_groups() {
-    for (how, more, law) in [
+fn audit_anomalies_and_replicated_bugs_are_detected() {
+    for (options, extra, invariant) in [
         ("two-phase", "expect one-snapshot", "one-snapshot"),
         ("calvin", "expect one-snapshot", "one-snapshot"),
         ("queued", "expect fresh-audits", "fresh-audits"),
@@ -313,12 +331,17 @@ fn each_wrong_audit_is_found_and_mistakes_in_groups() {
         ("3 replicas, two-phase", "bug forget-all", "all-or-nothing"),
         ("3 replicas, two-phase", "bug prepare-unlogged", "bank-total"),
     ] {
-        let broken = |seed| play(&audited_day(seed, how, &format!("{more}\n"))).1;
-        let found = (1..=60).find(|seed| broken(*seed).iter().any(|it| it.contains(law)));
-        println!("{how}, {more}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{how}, {more}: {law} held for 60 days"));
-        if more.starts_with("bug") {
-            bugs::assert_shrinks_when_soaking(LABS, &audited_day(seed, how, &format!("{more}\n")));
+        let violated =
+            |seed| run_scenario(&audited_scenario(seed, options, &format!("{extra}\n"))).1;
+        let found = (1..=60).find(|seed| violated(*seed).iter().any(|it| it.contains(invariant)));
+        println!("{options}, {extra}: found with seed {found:?}");
+        let seed =
+            found.unwrap_or_else(|| panic!("{options}, {extra}: {invariant} held for 60 days"));
+        if extra.starts_with("bug") {
+            bugs::assert_shrinks_when_soaking(
+                LABS,
+                &audited_scenario(seed, options, &format!("{extra}\n")),
+            );
         }
     }
 }

@@ -5,7 +5,7 @@ use shardlab_testkit::{events, metric_millionths, run, violations};
 
 use crate::LABS;
 
-const LAWS: &str = "\
+const INVARIANTS: &str = "\
 expect bank-total
 expect all-or-nothing
 expect true-answers
@@ -15,21 +15,23 @@ expect never-overdrawn
 const PROTOCOLS: [&str; 6] = ["two-phase", "percolator", "parallel", "saga", "queued", "calvin"];
 
 /// A scenario with one transfer that touches one account on each shard.
-pub(crate) fn one(protocol: &str, shards: u32, more: &str) -> String {
+pub(crate) fn single_transfer(protocol: &str, shards: u32, extra: &str) -> String {
     let to: Vec<String> = (2..=shards).map(|account| account.to_string()).collect();
     let to = to.join(" ");
-    let set = format!("transfers {shards} shards, {shards} accounts, {protocol}");
-    format!("seed 1\nnetwork latency 1ms\n{set}\nat 10ms pay 60 from 1 to {to}\n{more}{LAWS}")
+    let bank = format!("transfers {shards} shards, {shards} accounts, {protocol}");
+    format!(
+        "seed 1\nnetwork latency 1ms\n{bank}\nat 10ms pay 60 from 1 to {to}\n{extra}{INVARIANTS}"
+    )
 }
 
 /// Gray and Lamport, Consensus on Transaction Commit, section 3.2: with the coordinator on one of n
 /// participants, two-phase commit takes 3n - 3 messages and n + 1 writes. Presumed abort (Mohan et
 /// al., 1986) adds n - 1 acknowledgments and n commit records.
 #[test]
-fn two_phase_commit_costs_what_the_papers_say() {
+fn protocol_costs_match_literature() {
     for shards in 2..=7_u32 {
         let n = i64::from(shards);
-        let session = run(LABS, &one("two-phase, at-first", shards, "end 1s\n"));
+        let session = run(LABS, &single_transfer("two-phase, at-first", shards, "end 1s\n"));
         assert_eq!(violations(&session), Vec::<String>::new());
         assert_eq!(metric_millionths(&session, "transferred"), 1_000_000);
         assert_eq!(
@@ -43,14 +45,14 @@ fn two_phase_commit_costs_what_the_papers_say() {
             "{n} shards"
         );
         // With a dedicated coordinator, no message is local.
-        let apart = run(LABS, &one("two-phase", shards, "end 1s\n"));
+        let dedicated = run(LABS, &single_transfer("two-phase", shards, "end 1s\n"));
         assert_eq!(
-            metric_millionths(&apart, "transfer-messages"),
+            metric_millionths(&dedicated, "transfer-messages"),
             (3 * n + n) * 1_000_000,
             "{n} shards"
         );
         // Parallel commits force only the prepares and need no acknowledgments.
-        let parallel = run(LABS, &one("parallel", shards, "end 1s\n"));
+        let parallel = run(LABS, &single_transfer("parallel", shards, "end 1s\n"));
         assert_eq!(
             metric_millionths(&parallel, "transfer-messages"),
             3 * n * 1_000_000,
@@ -58,11 +60,11 @@ fn two_phase_commit_costs_what_the_papers_say() {
         );
         assert_eq!(metric_millionths(&parallel, "transfer-writes"), n * 1_000_000, "{n} shards");
         assert!(
-            metric_millionths(&parallel, "latency") < metric_millionths(&apart, "latency"),
+            metric_millionths(&parallel, "latency") < metric_millionths(&dedicated, "latency"),
             "{n} shards"
         );
         // Percolator also forces the primary's commit.
-        let primary = run(LABS, &one("percolator", shards, "end 1s\n"));
+        let primary = run(LABS, &single_transfer("percolator", shards, "end 1s\n"));
         assert_eq!(
             metric_millionths(&primary, "transfer-writes"),
             (n + 1) * 1_000_000,
@@ -72,10 +74,10 @@ fn two_phase_commit_costs_what_the_papers_say() {
 }
 
 #[test]
-fn the_page_has_the_formulas_that_runs_come_to_and_the_total_that_readers_see() {
+fn cost_formulas_and_imbalance_match_measurements() {
     use shardlab_lab_commit::Process;
-    use shardlab_lab_commit::price::Price;
-    let ways = [
+    use shardlab_lab_commit::cost::TransferCost;
+    let variants = [
         "two-phase",
         "two-phase, at-first",
         "two-phase, at-client",
@@ -92,96 +94,112 @@ fn the_page_has_the_formulas_that_runs_come_to_and_the_total_that_readers_see() 
         "parallel, hybrid 2ms",
         "calvin",
     ];
-    for (how, shards) in ways.into_iter().flat_map(|how| [(how, 2), (how, 5)]) {
-        let session = run(LABS, &one(how, shards, "end 1s\n"));
-        let price = session.final_views::<Process>().find_map(Price::of).expect("one is committed");
-        let wanted = price.formulas.expect("it has some").map(|it| i64::from(it.1) * 1_000_000);
+    for (options, shards) in variants.into_iter().flat_map(|options| [(options, 2), (options, 5)]) {
+        let session = run(LABS, &single_transfer(options, shards, "end 1s\n"));
+        let cost = session
+            .final_views::<Process>()
+            .find_map(TransferCost::from_view)
+            .expect("one is committed");
+        let expected = cost.formulas.expect("it has some").map(|it| i64::from(it.1) * 1_000_000);
         let found =
             ["transfer-messages", "transfer-writes"].map(|name| metric_millionths(&session, name));
-        assert_eq!((price.shards, found), ((shards, shards), wanted), "{how}");
+        assert_eq!((cost.shards, found), ((shards, shards), expected), "{options}");
     }
-    for (from, to, wanted) in [("1 2 3", "4", Some(20)), ("1 2", "3 4", None)] {
+    for (from, to, expected) in [("1 2 3", "4", Some(20)), ("1 2", "3 4", None)] {
         let pay = format!("at 10ms pay 30 from {from} to {to}");
         let session =
             run(LABS, &format!("transfers 4 shards, 4 accounts, calvin\n{pay}\nend 1s\n"));
-        let price = session.final_views::<Process>().find_map(Price::of).expect("one is committed");
-        assert_eq!(price.formulas.map(|it| it[0].1), wanted);
+        let cost = session
+            .final_views::<Process>()
+            .find_map(TransferCost::from_view)
+            .expect("one is committed");
+        assert_eq!(cost.formulas.map(|it| it[0].1), expected);
         let sent = metric_millionths(&session, "transfer-messages") / 1_000_000;
-        assert_eq!(sent, i64::from(wanted.unwrap_or(16)));
+        assert_eq!(sent, i64::from(expected.unwrap_or(16)));
     }
-    let mixed = run(LABS, &one("two-phase", 3, "at 500ms pay 1 from 2 to 3\nend 1s\n"));
-    let price = mixed.final_views::<Process>().find_map(Price::of).expect("two are committed");
-    assert_eq!((price.shards, price.formulas), ((2, 3), None));
-    for (how, most) in [("two-phase", 0), ("saga", 60)] {
-        let session = run(LABS, &one(how, 2, "end 1s\n"));
+    let mixed = run(LABS, &single_transfer("two-phase", 3, "at 500ms pay 1 from 2 to 3\nend 1s\n"));
+    let cost = mixed
+        .final_views::<Process>()
+        .find_map(TransferCost::from_view)
+        .expect("two are committed");
+    assert_eq!((cost.shards, cost.formulas), ((2, 3), None));
+    for (options, peak) in [("two-phase", 0), ("saga", 60)] {
+        let session = run(LABS, &single_transfer(options, 2, "end 1s\n"));
         let view = session.final_views::<Process>().next().expect("there is a bank");
-        let off = view.counts().expect("it is measured").off(view.site.now()).most;
-        assert_eq!((off[0], off.iter().max(), off.last()), (0, Some(&most), Some(&0)), "{how}");
+        let imbalance =
+            view.lab_metrics().expect("it is measured").imbalance_series(view.cluster.now()).peaks;
+        assert_eq!(
+            (imbalance[0], imbalance.iter().max(), imbalance.last()),
+            (0, Some(&peak), Some(&0)),
+            "{options}"
+        );
     }
 }
 
 /// The time of each event at a node, and the microsecond after it.
-pub(crate) fn moments(session: &Session, node: &str) -> Vec<u64> {
-    let own = events(session).into_iter().filter(|it| it.place == node && it.at.0 >= 10_000);
-    let mut moments: Vec<u64> = own.flat_map(|it| [it.at.0, it.at.0 + 1]).collect();
-    moments.sort_unstable();
-    moments.dedup();
-    moments
+pub(crate) fn crash_points(session: &Session, node: &str) -> Vec<u64> {
+    let node_events =
+        events(session).into_iter().filter(|it| it.node_name == node && it.at.0 >= 10_000);
+    let mut crash_points: Vec<u64> = node_events.flat_map(|it| [it.at.0, it.at.0 + 1]).collect();
+    crash_points.sort_unstable();
+    crash_points.dedup();
+    crash_points
 }
 
 /// Crashes each node at each message and write, with and without a restart.
 #[test]
-fn whoever_falls_at_any_moment_money_is_neither_made_nor_lost() {
+fn money_is_conserved_at_every_crash_point() {
     for protocol in PROTOCOLS {
         for shards in [2, 3] {
-            let whole = run(LABS, &one(protocol, shards, "end 1s\n"));
+            let baseline = run(LABS, &single_transfer(protocol, shards, "end 1s\n"));
             let mut nodes: Vec<String> = (1..=shards).map(|at| format!("n{at}")).collect();
             nodes.push("coordinator".to_owned());
             nodes.extend((protocol == "percolator").then(|| "oracle".to_owned()));
-            let (mut days, mut blocked, mut done) = (0, 0, 0);
+            let (mut runs, mut blocked, mut committed) = (0, 0, 0);
             for node in &nodes {
-                for at in moments(&whole, node) {
-                    for back in [None, Some(at + 20_000), Some(at + 2_000_000)] {
+                for at in crash_points(&baseline, node) {
+                    for restart_at in [None, Some(at + 20_000), Some(at + 2_000_000)] {
                         let crash = format!("at {at}us crash {node}\n");
-                        let restart = back.map(|at| format!("at {at}us restart {node}\n"));
-                        let law = if back.is_some() { "expect no-lock-left\n" } else { "" };
+                        let restart = restart_at.map(|at| format!("at {at}us restart {node}\n"));
+                        let invariant =
+                            if restart_at.is_some() { "expect no-lock-left\n" } else { "" };
                         let restart = restart.unwrap_or_default();
-                        let more = format!("{crash}{restart}end 6s\n{law}");
-                        let text = one(protocol, shards, &more);
-                        let session = run(LABS, &text);
-                        let broken = violations(&session);
-                        assert!(broken.is_empty(), "{text}\n{broken:#?}");
-                        days += 1;
+                        let extra = format!("{crash}{restart}end 6s\n{invariant}");
+                        let scenario = single_transfer(protocol, shards, &extra);
+                        let session = run(LABS, &scenario);
+                        let violated = violations(&session);
+                        assert!(violated.is_empty(), "{scenario}\n{violated:#?}");
+                        runs += 1;
                         blocked += u32::from(metric_millionths(&session, "doubt-time") > 1_000_000);
-                        done += u32::from(metric_millionths(&session, "transferred") > 0);
+                        committed += u32::from(metric_millionths(&session, "transferred") > 0);
                     }
                 }
             }
             println!(
-                "{protocol}, {shards} shards: {days} crashes, {done} committed, {blocked} in doubt for long"
+                "{protocol}, {shards} shards: {runs} crashes, {committed} committed, {blocked} in doubt for long"
             );
-            assert!(days > 40 && done > 0 && done < days);
+            assert!(runs > 40 && committed > 0 && committed < runs);
         }
     }
 }
 
 /// Runs a possibly indented scenario with `INVARIANTS` and returns the violations.
-pub(crate) fn wrong(text: &str) -> Vec<String> {
-    let network = if text.contains("network") { "" } else { "network latency 2ms\n" };
-    let lines: Vec<&str> = text.lines().map(str::trim_start).collect();
-    violations(&run(LABS, &format!("{network}{}\nend 6s\n{LAWS}", lines.join("\n"))))
+pub(crate) fn bank_violations(scenario: &str) -> Vec<String> {
+    let network = if scenario.contains("network") { "" } else { "network latency 2ms\n" };
+    let lines: Vec<&str> = scenario.lines().map(str::trim_start).collect();
+    violations(&run(LABS, &format!("{network}{}\nend 6s\n{INVARIANTS}", lines.join("\n"))))
 }
 
 /// `None` if the run is serializable.
-fn anomaly(text: &str) -> Option<String> {
-    let session = run(LABS, &format!("{text}\nexpect serializable-transfers\n"));
+fn anomaly(scenario: &str) -> Option<String> {
+    let session = run(LABS, &format!("{scenario}\nexpect serializable-transfers\n"));
     let verdict = session.verdicts().pop().expect("it is expected");
-    assert!(!verdict.is_untested(), "{}\n{text}", verdict.reason);
+    assert!(!verdict.is_untested(), "{}\n{scenario}", verdict.reason);
     (verdict.holds != Some(true)).then_some(verdict.reason)
 }
 
 #[test]
-fn locks_and_an_order_make_transfers_serializable_and_sagas_do_not() {
+fn all_protocols_but_sagas_are_serializable() {
     for protocol in PROTOCOLS {
         let bank = format!("transfers 3 shards, 6 accounts = 1000, 8 clients, {protocol}");
         let found = anomaly(&format!("network latency 1ms..9ms\n{bank}\nend 3s"));
@@ -197,7 +215,7 @@ fn locks_and_an_order_make_transfers_serializable_and_sagas_do_not() {
 #[test]
 fn each_anomaly_across_shards_is_named() {
     let bank = "network latency 2ms\nend 1s\ntransfers 4 shards, 8 accounts = 100";
-    for (more, words) in [
+    for (extra, expected) in [
         (
             "two-phase\nbug unlock-at-prepare\nat 100ms pay 8 from 1 to 2\nat 101ms pay 8 from 1 to 3",
             "account 1 that transfer 1.1 had replaced (lost update)",
@@ -211,8 +229,8 @@ fn each_anomaly_across_shards_is_named() {
             "audit 1.1 found 830 in place of 800",
         ),
     ] {
-        let found = anomaly(&format!("{bank}, {more}")).unwrap_or_default();
-        assert!(found.contains(words), "{found}\n{more}");
+        let found = anomaly(&format!("{bank}, {extra}")).unwrap_or_default();
+        assert!(found.contains(expected), "{found}\n{extra}");
     }
     // A compensated step that no transfer read is not an anomaly.
     let unseen = "saga\nat 10ms pay 90 from 2 to 3\nat 100ms pay 100 from 1 2 to 4\nat 500ms pay 5 from 1 to 3";
@@ -220,7 +238,7 @@ fn each_anomaly_across_shards_is_named() {
 }
 
 #[test]
-fn money_that_doubles_with_each_move_does_not_outgrow_its_numbers() {
+fn money_duplicated_by_migration_does_not_overflow() {
     for bug in ["move-locked", "unlock-at-prepare"] {
         let session = run(
             LABS,
@@ -233,29 +251,29 @@ fn money_that_doubles_with_each_move_does_not_outgrow_its_numbers() {
 /// n2 replies late, so its step is compensated. The coordinator crashes during compensation and
 /// then receives the stale reply.
 #[test]
-fn a_saga_that_has_turned_back_never_goes_on() {
+fn compensating_saga_never_resumes() {
     for protocol in ["saga", "queued"] {
-        let text = format!(
+        let scenario = format!(
             "transfers 3 shards, 6 accounts = 100, {protocol}
             at 100ms pay 60 from 1 2 to 3
             when n2 applied delay n2 -> coordinator by 294ms
             at 361ms crash coordinator
             at 400ms restart coordinator"
         );
-        assert_eq!(wrong(&text), Vec::<String>::new(), "{protocol}");
+        assert_eq!(bank_violations(&scenario), Vec::<String>::new(), "{protocol}");
     }
 }
 
 /// All client traffic is duplicated and delayed by up to 500 ms.
 #[test]
-fn what_was_meant_for_a_coordinator_before_it_fell_is_not_begun_again() {
+fn request_to_earlier_incarnation_is_not_restarted() {
     for protocol in ["two-phase", "percolator", "parallel"] {
         let (oracle, quick) = (protocol == "percolator", "latency 2ms, duplicate 0%\n");
         let mut links = format!("link coordinator n1 {quick}link coordinator n2 {quick}");
         links += &format!("link n1 n2 {quick}");
         links += &if oracle { format!("link coordinator oracle {quick}") } else { String::new() };
         for seed in 1..=40 {
-            let text = format!(
+            let scenario = format!(
                 "seed {seed}
                 network latency 5ms..500ms, duplicate 100%
                 {links}transfers 2 shards, 4 accounts = 100, {protocol}
@@ -266,7 +284,7 @@ fn what_was_meant_for_a_coordinator_before_it_fell_is_not_begun_again() {
                 after 5ms heal
                 expect no-lock-left"
             );
-            assert_eq!(wrong(&text), Vec::<String>::new(), "{protocol}, seed {seed}");
+            assert_eq!(bank_violations(&scenario), Vec::<String>::new(), "{protocol}, seed {seed}");
         }
     }
 }
@@ -274,8 +292,8 @@ fn what_was_meant_for_a_coordinator_before_it_fell_is_not_begun_again() {
 /// A step with insufficient funds arrives three times. The second copy arrives while the rejection
 /// is being logged; n1 then crashes and has the funds by the third.
 #[test]
-fn a_shard_refuses_a_step_only_once_that_is_on_its_disk() {
-    let text = "transfers 3 shards, 6 accounts = 100, saga
+fn step_rejection_is_durable_before_reply() {
+    let scenario = "transfers 3 shards, 6 accounts = 100, saga
         at 100ms pay 130 from 1 to 2
         at 104ms duplicate coordinator -> n1
         at 104ms duplicate coordinator -> n1
@@ -283,80 +301,84 @@ fn a_shard_refuses_a_step_only_once_that_is_on_its_disk() {
         at 105600us crash n1
         at 200ms restart n1
         at 300ms pay 200 from 3 6 to 1";
-    assert_eq!(wrong(text), Vec::<String>::new());
+    assert_eq!(bank_violations(scenario), Vec::<String>::new());
 }
 
 /// n3 is down, and account 2 has already spent its credit.
 #[test]
-fn a_saga_does_not_take_back_what_it_gave() {
-    let text = "transfers 4 shards, 8 accounts = 10, saga
+fn saga_never_compensates_a_credit() {
+    let scenario = "transfers 4 shards, 8 accounts = 10, saga
         at 50ms crash n3
         at 100ms pay 9 from 1 to 2 3 4
         at 150ms pay 12 from 2 to 5
         at 1s restart n3
         at 2s pay 1 from 1 to 2";
-    assert_eq!(wrong(text), Vec::<String>::new());
+    assert_eq!(bank_violations(scenario), Vec::<String>::new());
     // Two shards both debit and credit, and the third has no funds.
-    let text = "transfers 3 shards, 6 accounts = 10, saga
+    let scenario = "transfers 3 shards, 6 accounts = 10, saga
         at 50ms pay 10 from 3 to 1
         at 100ms pay 9 from 1 2 3 to 4 5
         at 111ms pay 14 from 4 to 6
         at 2s pay 1 from 1 to 4";
-    assert_eq!(wrong(text), Vec::<String>::new());
+    assert_eq!(bank_violations(scenario), Vec::<String>::new());
 }
 
 /// The last debited shard has no funds.
 #[test]
-fn a_queued_transfer_is_answered_once_all_money_is_taken() {
-    let text = "transfers 3 shards, 6 accounts = 100, queued
+fn queued_transfer_responds_after_last_debit() {
+    let scenario = "transfers 3 shards, 6 accounts = 100, queued
         at 100ms pay 100 from 3 to 5
         at 300ms pay 90 from 1 2 3 to 4
         expect transferred = 1";
-    assert_eq!(wrong(text), Vec::<String>::new());
+    assert_eq!(bank_violations(scenario), Vec::<String>::new());
 }
 
 /// A planted bug or heuristic decision leaves a transfer partial, and no later event mentions it.
 #[test]
-fn laws_see_what_is_half_done_and_locked_whatever_comes_after() {
-    let found = |text: &str, law: &str| {
-        let broken = wrong(&format!("{text}\nexpect no-lock-left"));
-        assert!(broken.iter().any(|it| it.contains(law)), "{law} holds: {broken:?}\n{text}");
+fn invariants_detect_partial_commits_and_leaked_locks() {
+    let assert_violates = |scenario: &str, invariant: &str| {
+        let violated = bank_violations(&format!("{scenario}\nexpect no-lock-left"));
+        assert!(
+            violated.iter().any(|it| it.contains(invariant)),
+            "{invariant} holds: {violated:?}\n{scenario}"
+        );
     };
-    let set = "transfers 3 shards, 6 accounts = 100,";
+    let bank = "transfers 3 shards, 6 accounts = 100,";
     let forgets = format!(
-        "bug forget-all\n{set} saga
+        "bug forget-all\n{bank} saga
         at 100ms pay 30 from 1 to 2
         when n1 applied crash coordinator
         after 100ms restart coordinator"
     );
-    found(&forgets, "all-or-nothing");
-    let guesses = format!(
-        "{set} two-phase
+    assert_violates(&forgets, "all-or-nothing");
+    let heuristic = format!(
+        "{bank} two-phase
         at 100ms pay 30 from 1 to 2
         when n2 prepared cut coordinator -> n2
         every 50ms from 200ms until 2s pay 1 from 3 to 6
         at 3s resolve n2 abort"
     );
-    found(&guesses, "all-or-nothing");
+    assert_violates(&heuristic, "all-or-nothing");
     let waits =
-        format!("{set} parallel, at-first\nat 50ms crash n2\nat 100ms pay 30 from 1 to 2\n");
-    found(&waits, "no-lock-left");
+        format!("{bank} parallel, at-first\nat 50ms crash n2\nat 100ms pay 30 from 1 to 2\n");
+    assert_violates(&waits, "no-lock-left");
 }
 
-const PAYS: &str = "transfers 2 shards, 4 accounts = 100, two-phase\nat 100ms pay 30 from 1 to 2\n";
+const ONE_TRANSFER: &str =
+    "transfers 2 shards, 4 accounts = 100, two-phase\nat 100ms pay 30 from 1 to 2\n";
 
 #[test]
-fn a_promise_that_is_forgotten_leaves_half_a_transfer_and_a_false_answer() {
-    let text = format!("{PAYS}when n2 prepared crash n2\nat 1s restart n2\n");
-    assert_eq!(wrong(&text), Vec::<String>::new());
-    let found = wrong(&format!("{text}bug prepare-unlogged")).concat();
+fn lost_prepare_violates_atomicity_and_response() {
+    let scenario = format!("{ONE_TRANSFER}when n2 prepared crash n2\nat 1s restart n2\n");
+    assert_eq!(bank_violations(&scenario), Vec::<String>::new());
+    let found = bank_violations(&format!("{scenario}bug prepare-unlogged")).concat();
     assert!(found.contains("all-or-nothing") && found.contains("true-answers"), "{found}");
 }
 
 #[test]
 fn a_shard_is_in_doubt_from_its_vote_on() {
-    let fall = "when n2 prepared crash coordinator\nat 400ms restart coordinator";
-    let session = run(LABS, &format!("{PAYS}{fall}\nend 2s\n"));
+    let crash = "when n2 prepared crash coordinator\nat 400ms restart coordinator";
+    let session = run(LABS, &format!("{ONE_TRANSFER}{crash}\nend 2s\n"));
     assert_eq!(
         metric_millionths(&session, "doubt-time"),
         metric_millionths(&session, "longest-lock")
@@ -364,16 +386,17 @@ fn a_shard_is_in_doubt_from_its_vote_on() {
 }
 
 #[test]
-fn an_operator_is_told_where_nothing_is_to_be_resolved() {
-    let remarks = run(LABS, &format!("{PAYS}at 1s resolve n2 abort\nend 2s\n")).remarks();
+fn resolve_warns_if_nothing_is_prepared() {
+    let remarks =
+        run(LABS, &format!("{ONE_TRANSFER}at 1s resolve n2 abort\nend 2s\n")).runtime_warnings();
     assert!(remarks.iter().any(|it| it.line == 3 && it.message.contains("nothing to resolve")));
 }
 
 /// Account 2 receives 5 and prepares a debit of 9; n2 crashes while both records are being written.
 #[test]
-fn a_promise_does_not_outlive_the_record_that_it_rests_on() {
+fn prepare_after_wal_gap_is_discarded() {
     for seed in 1..=40 {
-        let text = format!(
+        let scenario = format!(
             "seed {seed}
             network latency 1ms
             disk sync 4ms
@@ -385,31 +408,31 @@ fn a_promise_does_not_outlive_the_record_that_it_rests_on() {
             at 112300us crash n2
             at 130ms restart n2"
         );
-        assert_eq!(wrong(&text), Vec::<String>::new(), "seed {seed}");
+        assert_eq!(bank_violations(&scenario), Vec::<String>::new(), "seed {seed}");
     }
 }
 
 #[test]
-fn nobody_pays_an_account_that_is_not_there() {
-    let text = "transfers 3 shards, 6 accounts, saga\nat 100ms pay 30 from 1 to 99\nend 1s\n";
-    let problems = Session::open(LABS, text).diagnostics();
-    assert!(problems.iter().any(|it| !it.mild && it.line == 2), "{problems:?}");
+fn unknown_account_is_rejected() {
+    let scenario = "transfers 3 shards, 6 accounts, saga\nat 100ms pay 30 from 1 to 99\nend 1s\n";
+    let diagnostics = Session::open(LABS, scenario).diagnostics();
+    assert!(diagnostics.iter().any(|it| !it.is_warning && it.line == 2), "{diagnostics:?}");
 }
 
 /// Both accounts are on n1, so there is no other participant to query.
 #[test]
 fn a_parallel_commit_on_one_shard_ends_without_its_coordinator() {
-    let text = "transfers 3 shards, 6 accounts = 100, parallel
+    let scenario = "transfers 3 shards, 6 accounts = 100, parallel
         at 100ms pay 30 from 1 to 4
         when n1 prepared crash coordinator
         expect no-lock-left";
-    assert_eq!(wrong(text), Vec::<String>::new());
+    assert_eq!(bank_violations(scenario), Vec::<String>::new());
 }
 
 /// n1 prepares a third transfer while logging the heuristic abort of two others.
 #[test]
-fn what_is_written_after_an_operator_has_ended_several_transfers_survives() {
-    let text = "transfers 2 shards, 6 accounts = 100, two-phase
+fn write_after_batched_resolve_survives_crash() {
+    let scenario = "transfers 2 shards, 6 accounts = 100, two-phase
         disk sync 10ms
         at 100ms pay 1 from 1 to 2
         at 100ms pay 1 from 3 to 4
@@ -420,21 +443,23 @@ fn what_is_written_after_an_operator_has_ended_several_transfers_survives() {
         at 302ms resolve n1 abort
         at 1s crash n1
         at 2s restart n1";
-    assert_eq!(wrong(text), Vec::<String>::new());
+    assert_eq!(bank_violations(scenario), Vec::<String>::new());
 }
 
 #[test]
-fn money_that_is_lost_without_a_note_is_in_the_chart_and_in_the_wrong_time() {
+fn silent_loss_appears_in_imbalance_metrics() {
     use shardlab_lab_commit::Process;
-    for story in [
+    for script in [
         "bug prepare-unlogged\nwhen n2 prepared crash n2\nat 1s restart n2",
         "bug move-locked\nat 101ms relocate 2 to n3",
     ] {
         let bank = "network latency 2ms\ntransfers 3 shards, 6 accounts = 100, two-phase";
-        let session = run(LABS, &format!("{bank}\nat 100ms pay 30 from 1 to 2\n{story}\nend 3s\n"));
+        let session =
+            run(LABS, &format!("{bank}\nat 100ms pay 30 from 1 to 2\n{script}\nend 3s\n"));
         let view = session.final_views::<Process>().next().expect("there is a bank");
-        let off = view.counts().expect("it is measured").off(view.site.now()).most;
-        assert_eq!((off[0], off.last()), (0, Some(&30)), "{story}");
-        assert!(metric_millionths(&session, "wrong-time") > 0, "{story}");
+        let imbalance =
+            view.lab_metrics().expect("it is measured").imbalance_series(view.cluster.now()).peaks;
+        assert_eq!((imbalance[0], imbalance.last()), (0, Some(&30)), "{script}");
+        assert!(metric_millionths(&session, "wrong-time") > 0, "{script}");
     }
 }

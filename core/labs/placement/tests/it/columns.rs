@@ -5,15 +5,15 @@ use shardlab_runtime::session::Session;
 use crate::LABS;
 
 #[test]
-fn tables_at_their_limits_are_answered() {
+fn maximum_size_table_is_analyzed() {
     let columns: Vec<String> = (0..200).map(|n| format!("c{n} 100MB")).collect();
-    let text = format!(
+    let scenario = format!(
         "table t: {}, 1000000000 rows, pages of 1B\nquery t: 60% c7 c199\nscan t: 40% c3\ngroups t: c1 | c2 c199\n",
         columns.join(", ")
     );
-    let mut session = Session::open(LABS, &text);
+    let mut session = Session::open(LABS, &scenario);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
     while !session.compute(100_000) {}
     assert_eq!(session.tables()[0].groups.len(), 4);
-    assert!(session.final_metrics().iter().any(|fact| fact.name == "read-after(t)"));
+    assert!(session.final_metrics().iter().any(|metric| metric.name == "read-after(t)"));
 }

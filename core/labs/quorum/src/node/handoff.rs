@@ -10,158 +10,167 @@
 
 use super::Node;
 use crate::bugs::Bug;
-use crate::machine::ProcessTurn;
-use crate::message::{Message, NOBODY, Note, Timer, Why, Write};
-use crate::record::{Record, is_dead, settle};
+use crate::machine::ProcessContext;
+use crate::message::{Message, NO_HINT_TARGET, QuorumEvent, ReplicationReason, Timer, Write};
+use crate::record::{Record, is_tombstone, resolve_lww};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Span, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_quorum::Hint;
 
-const HANDOFF: Span = Span::millis(250);
-const AT_ONCE: usize = 16;
+const HANDOFF_INTERVAL: Duration = Duration::millis(250);
+const HANDOFF_BATCH_SIZE: usize = 16;
 
 impl Node {
-    pub(super) fn arm_handoff(&self, turn: &mut ProcessTurn<'_>) {
+    pub(super) fn schedule_handoff(&self, ctx: &mut ProcessContext<'_>) {
         if !self.hints.is_empty() {
-            turn.arm(Timer::Handoff, HANDOFF);
+            ctx.set_timer(Timer::Handoff, HANDOFF_INTERVAL);
         }
     }
 
     /// Returns false if the hint store is full. A hint that counts toward a quorum never expires.
-    pub(super) fn keep_hint(
+    pub(super) fn store_hint(
         &mut self,
-        home: NodeId,
+        replica: NodeId,
         record: Record,
-        counts: bool,
-        turn: &mut ProcessTurn<'_>,
+        counts_for_quorum: bool,
+        ctx: &mut ProcessContext<'_>,
     ) -> bool {
-        if self.has(Bug::DropHints) {
+        if self.has_bug(Bug::DropHints) {
             return true;
         }
-        self.give_up_old(turn);
-        let idle = self.hints.is_empty();
+        self.expire_hints(ctx);
+        let was_empty = self.hints.is_empty();
         // A sloppy store's hint TTL is already infinite.
-        let since = if counts && !self.config.spec.sloppy { Time::NEVER } else { turn.now };
-        let Some(number) = self.hints.keep(home, record.clone(), (since, turn.now)) else {
+        let since =
+            if counts_for_quorum && !self.config.spec.sloppy { Time::NEVER } else { ctx.now };
+        let Some(number) = self.hints.store(replica, record.clone(), (since, ctx.now)) else {
             return false;
         };
-        let hint = Hint { home, since, what: record.clone(), number };
-        self.save(Write::Hint(Box::new(hint)), turn);
-        turn.note(Note::Kept { number, home, record: Rc::new(record) });
-        if idle {
-            turn.arm(Timer::Handoff, HANDOFF);
+        let hint = Hint { target: replica, since, payload: record.clone(), id: number };
+        self.persist(Write::Hint(Box::new(hint)), ctx);
+        ctx.trace(QuorumEvent::HintStored { number, replica, record: Rc::new(record) });
+        if was_empty {
+            ctx.set_timer(Timer::Handoff, HANDOFF_INTERVAL);
         }
         true
     }
 
-    pub(super) fn stand_in(
+    pub(super) fn on_hint_request(
         &mut self,
         from: NodeId,
         token: u32,
-        home: NodeId,
+        replica: NodeId,
         record: Record,
-        turn: &mut ProcessTurn<'_>,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let kept = self.keep_hint(home, record, false, turn);
-        let answer = if kept { Message::Replicated { token } } else { Message::NoRoom { token } };
-        turn.send(from, answer);
+        let stored = self.store_hint(replica, record, false, ctx);
+        let reply =
+            if stored { Message::ReplicateAck { token } } else { Message::HintStoreFull { token } };
+        ctx.send(from, reply);
     }
 
-    fn give_up_old(&mut self, turn: &mut ProcessTurn<'_>) {
-        let (lasts, now) = (self.config.spec.lasts(), turn.now);
-        self.give_up(|hint| now.since(hint.since) > lasts, turn);
+    fn expire_hints(&mut self, ctx: &mut ProcessContext<'_>) {
+        let (ttl, now) = (self.config.spec.effective_hint_ttl(), ctx.now);
+        self.drop_hints(|hint| now.since(hint.since) > ttl, ctx);
     }
 
     /// Replaces the hints that `tombstone` shadows. Returns true only if no hint for its key is
     /// stored or possibly in flight.
-    pub(super) fn is_free_of_hints(
+    pub(super) fn supersede_hints(
         &mut self,
         tombstone: &Record,
-        turn: &mut ProcessTurn<'_>,
+        ctx: &mut ProcessContext<'_>,
     ) -> bool {
-        let own = self.hints.iter().filter(|hint| hint.what.key == tombstone.key);
-        let own: Vec<Hint<Record>> = own.cloned().collect();
+        let key_hints = self.hints.iter().filter(|hint| hint.payload.key == tombstone.key);
+        let key_hints: Vec<Hint<Record>> = key_hints.cloned().collect();
         // A recently sent value may still be in flight.
-        let grace = self.config.spec.grace;
-        let sent = self.sent.get(&tombstone.key.position());
-        let is_quiet = sent.is_none_or(|at| turn.now.since(*at) > grace);
-        let is_free = own.is_empty() && is_quiet;
-        for mut hint in own {
+        let grace = self.config.spec.gc_grace;
+        let sent = self.hint_sent_at.get(&tombstone.key.position());
+        let is_quiet = sent.is_none_or(|at| ctx.now.since(*at) > grace);
+        let is_free = key_hints.is_empty() && is_quiet;
+        for mut hint in key_hints {
             let mut cells = (*tombstone.cells).clone();
-            cells.merge(&hint.what.cells);
+            cells.merge(&hint.payload.cells);
             if self.config.spec.lww {
-                settle(&mut cells);
+                resolve_lww(&mut cells);
             }
-            if cells.values() != tombstone.cells.values() || cells == *hint.what.cells {
+            if cells.values() != tombstone.cells.values() || cells == *hint.payload.cells {
                 continue;
             }
-            hint.what.cells = Rc::new(cells);
-            self.hints.replace(hint.number, hint.what.clone());
-            let (number, home, record) = (hint.number, hint.home, Rc::new(hint.what.clone()));
-            self.save(Write::Hint(Box::new(hint)), turn);
-            turn.note(Note::Kept { number, home, record });
+            hint.payload.cells = Rc::new(cells);
+            self.hints.replace(hint.id, hint.payload.clone());
+            let (number, replica, record) = (hint.id, hint.target, Rc::new(hint.payload.clone()));
+            self.persist(Write::Hint(Box::new(hint)), ctx);
+            ctx.trace(QuorumEvent::HintStored { number, replica, record });
         }
         is_free
     }
 
-    fn give_up(&mut self, is: impl Fn(&Hint<Record>) -> bool, turn: &mut ProcessTurn<'_>) {
-        let given_up = self.hints.iter().filter(|hint| is(hint));
-        let numbers: Vec<u64> = given_up.map(|hint| hint.number).collect();
+    fn drop_hints(
+        &mut self,
+        predicate: impl Fn(&Hint<Record>) -> bool,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let dropped = self.hints.iter().filter(|hint| predicate(hint));
+        let numbers: Vec<u64> = dropped.map(|hint| hint.id).collect();
         if numbers.is_empty() {
             return;
         }
         for number in &numbers {
-            self.hints.done(*number);
-            self.save(Write::HintDone(*number), turn);
+            self.hints.acknowledge(*number);
+            self.persist(Write::RemoveHint(*number), ctx);
         }
-        turn.note(Note::Expired { numbers: numbers.into() });
+        ctx.trace(QuorumEvent::HintsExpired { numbers: numbers.into() });
     }
 
     /// Sends each replica a batch of its hints, or a single probe if it is suspected.
-    pub(super) fn hand_over(&mut self, turn: &mut ProcessTurn<'_>) {
-        self.give_up_old(turn);
-        let mut homes: Vec<NodeId> = self.hints.iter().map(|hint| hint.home).collect();
-        homes.sort();
-        homes.dedup();
-        for home in homes {
-            let most = if self.suspects.contains(&home) { 1 } else { AT_ONCE };
+    pub(super) fn deliver_hints(&mut self, ctx: &mut ProcessContext<'_>) {
+        self.expire_hints(ctx);
+        let mut replicas: Vec<NodeId> = self.hints.iter().map(|hint| hint.target).collect();
+        replicas.sort();
+        replicas.dedup();
+        for replica in replicas {
+            let limit = if self.suspects.contains(&replica) { 1 } else { HANDOFF_BATCH_SIZE };
             let due: Vec<(u64, Record)> = self
                 .hints
-                .due(home, most, turn.now)
-                .map(|hint| (hint.number, hint.what.clone()))
+                .pending_for(replica, limit, ctx.now)
+                .map(|hint| (hint.id, hint.payload.clone()))
                 .collect();
             for (number, record) in due {
-                let known = self.handing.iter().find(|(_, under)| **under == number);
-                let token = match known.map(|(token, _)| *token) {
+                let in_flight = self.handoffs.iter().find(|(_, hint_id)| **hint_id == number);
+                let token = match in_flight.map(|(token, _)| *token) {
                     Some(token) => token,
                     None => self.next_token(),
                 };
-                self.handing.insert(token, number);
-                if !is_dead(&record.cells) {
-                    self.sent.insert(record.key.position(), turn.now);
+                self.handoffs.insert(token, number);
+                if !is_tombstone(&record.cells) {
+                    self.hint_sent_at.insert(record.key.position(), ctx.now);
                 }
-                let (why, nobody) = (Why::Handoff, NOBODY);
+                let (reason, no_target) = (ReplicationReason::Handoff, NO_HINT_TARGET);
                 let record = Box::new(record);
-                turn.send(home, Message::Replicate { token, record, why, home: nobody });
+                ctx.send(
+                    replica,
+                    Message::Replicate { token, record, reason, hint_target: no_target },
+                );
             }
         }
-        self.arm_handoff(turn);
+        self.schedule_handoff(ctx);
     }
 
-    pub(super) fn handed_over(&mut self, token: u32, turn: &mut ProcessTurn<'_>) {
-        let Some(number) = self.handing.remove(&token) else { return };
-        let found = self.hints.iter().find(|hint| hint.number == number);
-        let Some((home, key)) = found.map(|hint| (hint.home, hint.what.key.clone())) else {
+    pub(super) fn on_hint_delivered(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
+        let Some(number) = self.handoffs.remove(&token) else { return };
+        let found = self.hints.iter().find(|hint| hint.id == number);
+        let Some((replica, key)) = found.map(|hint| (hint.target, hint.payload.key.clone())) else {
             return;
         };
-        self.hints.done(number);
-        self.save(Write::HintDone(number), turn);
-        turn.note(Note::HandedOver { number, home, key });
-        if self.hints.iter().any(|hint| hint.home == home) && self.handing.is_empty() {
+        self.hints.acknowledge(number);
+        self.persist(Write::RemoveHint(number), ctx);
+        ctx.trace(QuorumEvent::HintDelivered { number, replica, key });
+        if self.hints.iter().any(|hint| hint.target == replica) && self.handoffs.is_empty() {
             // The replica is reachable, so send the next batch immediately.
-            self.hand_over(turn);
+            self.deliver_hints(ctx);
         }
     }
 }

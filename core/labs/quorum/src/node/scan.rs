@@ -6,7 +6,7 @@
 //! read repair.
 
 use super::Node;
-use crate::machine::ProcessTurn;
+use crate::machine::ProcessContext;
 use crate::message::{Message, Timer};
 use crate::record::Record;
 use alloc::collections::BTreeMap;
@@ -14,90 +14,95 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_runtime::client::Rows;
+use shardlab_runtime::client::ScanRows;
 use shardlab_storage::{Key, Value};
 
 #[derive(Clone, Debug)]
-pub(super) struct Scanning {
+pub(super) struct PendingScan {
     client: NodeId,
     op: u32,
     from: Key,
     count: u16,
     needed: u32,
-    answers: BTreeMap<NodeId, Rc<[Record]>>,
+    responses: BTreeMap<NodeId, Rc<[Record]>>,
 }
 
 impl Node {
-    pub(super) fn scan(
+    pub(super) fn coordinate_scan(
         &mut self,
         client: NodeId,
         op: u32,
         (from, count): (Key, u16),
-        turn: &mut ProcessTurn<'_>,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let (token, me) = (self.next_token(), turn.id);
+        let (token, me) = (self.next_token(), ctx.id);
         let layout = &self.config.layout;
-        let homes = layout.preference(&from).homes.len() as u32;
-        let needed = layout.nodes().count() as u32 + self.config.spec.reads() - homes;
-        turn.arm(Timer::Wait(token), self.config.spec.wait);
+        let replicas = layout.preference_list(&from).replicas.len() as u32;
+        let needed = layout.nodes().count() as u32 + self.config.spec.read_quorum() - replicas;
+        ctx.set_timer(Timer::QuorumTimeout(token), self.config.spec.quorum_timeout);
         for node in layout.nodes().filter(|node| *node != me) {
-            turn.send(node, Message::ReadRange { token, from: from.clone(), count });
+            ctx.send(node, Message::ReadRange { token, from: from.clone(), count });
         }
-        let own = self.range(&from, count);
-        self.scans
-            .insert(token, Scanning { client, op, from, count, needed, answers: BTreeMap::new() });
-        if let Some(records) = own {
-            self.ranged(me, token, records, turn);
+        let local = self.read_range(&from, count);
+        self.scans.insert(
+            token,
+            PendingScan { client, op, from, count, needed, responses: BTreeMap::new() },
+        );
+        if let Some(records) = local {
+            self.on_range_reply(me, token, records, ctx);
         }
     }
 
     /// Up to `count` local records starting at `from`; `None` while rebuilding.
-    pub(super) fn range(&mut self, from: &Key, count: u16) -> Option<Rc<[Record]>> {
-        let is_whole = !self.is_refilling();
-        is_whole.then(|| self.records.by_text(from.text()).take(count.into()).cloned().collect())
+    pub(super) fn read_range(&mut self, from: &Key, count: u16) -> Option<Rc<[Record]>> {
+        let is_rebuilt = !self.is_rebuilding();
+        is_rebuilt.then(|| self.records.by_text(from.text()).take(count.into()).cloned().collect())
     }
 
-    pub(super) fn ranged(
+    pub(super) fn on_range_reply(
         &mut self,
         node: NodeId,
         token: u32,
         records: Rc<[Record]>,
-        turn: &mut ProcessTurn<'_>,
+        ctx: &mut ProcessContext<'_>,
     ) {
         let Some(scan) = self.scans.get_mut(&token) else { return };
-        scan.answers.insert(node, records);
-        if scan.answers.len() as u32 >= scan.needed
+        scan.responses.insert(node, records);
+        if scan.responses.len() as u32 >= scan.needed
             && let Some(scan) = self.scans.remove(&token)
         {
-            turn.disarm(Timer::Wait(token));
-            turn.fence();
-            turn.send(scan.client, Message::Rows { op: scan.op, rows: scan.rows() });
+            ctx.cancel_timer(Timer::QuorumTimeout(token));
+            ctx.fence();
+            ctx.send(scan.client, Message::ScanReply { op: scan.op, rows: scan.merge_responses() });
         }
     }
 
-    pub(super) fn close_scan(&mut self, token: u32, turn: &mut ProcessTurn<'_>) {
-        if let Some(Scanning { client, op, needed, answers, .. }) = self.scans.remove(&token) {
-            turn.send(client, Message::Failed { op, got: answers.len() as u32, needed });
+    pub(super) fn fail_scan(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
+        if let Some(PendingScan { client, op, needed, responses, .. }) = self.scans.remove(&token) {
+            ctx.send(client, Message::Failed { op, received: responses.len() as u32, needed });
         }
     }
 }
 
-impl Scanning {
+impl PendingScan {
     /// Merges the responses over the key range that all of them cover.
-    fn rows(&self) -> Rc<Rows> {
+    fn merge_responses(&self) -> Rc<ScanRows> {
         let count = usize::from(self.count);
-        let full = self.answers.values().filter(|records| records.len() == count);
+        let full = self.responses.values().filter(|records| records.len() == count);
         let last = full.filter_map(|records| Some(records.last()?.key.text())).min();
         let mut merged: BTreeMap<&str, Record> = BTreeMap::new();
-        let all = self.answers.values().flat_map(|records| records.iter());
+        let all = self.responses.values().flat_map(|records| records.iter());
         for record in all.filter(|it| last.is_none_or(|last| it.key.text() <= last)) {
-            let known = merged.entry(record.key.text()).or_insert_with(|| record.clone());
-            if known.cells != record.cells {
-                Rc::make_mut(&mut known.cells).merge(&record.cells);
+            let entry = merged.entry(record.key.text()).or_insert_with(|| record.clone());
+            if entry.cells != record.cells {
+                Rc::make_mut(&mut entry.cells).merge(&record.cells);
             }
         }
-        let alive = merged.values().filter_map(Record::item).filter(|it| it.value != Value::Gone);
+        let alive = merged
+            .values()
+            .filter_map(Record::newest_item)
+            .filter(|it| it.value != Value::Tombstone);
         let next = last.map(|last| Key::new(&format!("{last}\0")));
-        Rows::new(&self.from, alive.take(count).collect(), next, Vec::new())
+        ScanRows::new(&self.from, alive.take(count).collect(), next, Vec::new())
     }
 }

@@ -3,93 +3,110 @@
 use super::*;
 
 #[test]
-fn a_tombstone_is_forgotten_after_its_grace_and_nothing_comes_back() {
-    let grace = Span::seconds(2);
+fn tombstones_are_purged_without_resurrection() {
+    let grace = Duration::seconds(2);
     for lww in [false, true] {
-        let spec = Spec { lww, grace, hints_last: Span::seconds(1), ..spec() };
-        let mut store = Store::new(7, 3, spec, &[]);
+        let spec = Spec { lww, gc_grace: grace, hint_ttl: Duration::seconds(1), ..spec() };
+        let mut cluster = TestCluster::new(7, 3, spec, &[]);
         for number in 0..10 {
-            store.put(0, &format!("k{number}"), "v");
+            cluster.put(0, &format!("k{number}"), "v");
         }
         // One replica is down for much longer than the grace period.
-        store.crash(NodeId(2));
+        cluster.crash(NodeId(2));
         for number in 0..10 {
-            store.delete(1, &format!("k{number}"));
+            cluster.delete(1, &format!("k{number}"));
         }
-        store.run(Span::seconds(8));
-        assert_eq!(store.count(|note| matches!(note, Note::Collected(_))), 0, "one lacks it");
-        store.start(NodeId(2));
-        store.run(Span::seconds(8));
-        assert!(store.count(|note| matches!(note, Note::Collected(_))) >= 30);
+        cluster.run(Duration::seconds(8));
+        assert_eq!(
+            cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))),
+            0,
+            "one lacks it"
+        );
+        cluster.start(NodeId(2));
+        cluster.run(Duration::seconds(8));
+        assert!(
+            cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))) >= 30
+        );
         for number in 0..10 {
-            assert_eq!(store.get(0, &format!("k{number}")), None);
+            assert_eq!(cluster.get(0, &format!("k{number}")), None);
         }
-        store.put(0, "k1", "again");
-        assert_eq!(store.get(1, "k1").as_deref(), Some("again"));
-        store.assert_held(&[Law::DeletedStays, Law::SeesLast, Law::Converged]);
+        cluster.put(0, "k1", "again");
+        assert_eq!(cluster.get(1, "k1").as_deref(), Some("again"));
+        cluster.assert_invariants(&[
+            QuorumInvariant::NoResurrection,
+            QuorumInvariant::ReadsLatestWrite,
+            QuorumInvariant::Converged,
+        ]);
     }
 }
 
-fn deleted_behind_a_home(bugs: &[Bug]) -> Store {
+fn delete_while_replica_down(bugs: &[Bug]) -> TestCluster {
     let spec = Spec { hints: false, ..spec() };
-    let mut store = Store::new(8, 3, spec, bugs);
-    store.put(0, "x", "one");
-    store.crash(store.homes("x")[2]);
-    store.delete(0, "x");
-    assert_eq!(store.get(1, "x"), None);
-    store.start(store.homes("x")[2]);
-    store.run(Span::seconds(5));
-    store.get(1, "x");
-    store
+    let mut cluster = TestCluster::new(8, 3, spec, bugs);
+    cluster.put(0, "x", "one");
+    cluster.crash(cluster.replicas("x")[2]);
+    cluster.delete(0, "x");
+    assert_eq!(cluster.get(1, "x"), None);
+    cluster.start(cluster.replicas("x")[2]);
+    cluster.run(Duration::seconds(5));
+    cluster.get(1, "x");
+    cluster
 }
 
 #[test]
-fn without_tombstones_a_deleted_key_comes_back() {
-    deleted_behind_a_home(&[]).assert_held(&[Law::DeletedStays, Law::Converged]);
-    let broken = deleted_behind_a_home(&[Bug::NoTombstones]);
-    assert!(!broken.laws.holds(Law::DeletedStays));
+fn no_tombstones_bug_resurrects_key() {
+    delete_while_replica_down(&[])
+        .assert_invariants(&[QuorumInvariant::NoResurrection, QuorumInvariant::Converged]);
+    let broken = delete_while_replica_down(&[Bug::NoTombstones]);
+    assert!(!broken.checker.holds(QuorumInvariant::NoResurrection));
 }
 
 #[test]
-fn a_home_that_lacks_the_key_keeps_a_tombstone_that_its_clock_calls_old() {
-    let spec = Spec { hints: false, entropy: None, read_repair: false, ..spec() };
-    let mut store = Store::new(18, 3, spec, &[]);
-    let homes = store.homes("x");
-    store.crash(homes[2]);
-    store.put(0, "x", "one");
-    store.start(homes[2]);
-    store.act(|world, out| world.skew(homes[2], 60_000_000, out));
-    store.crash(homes[1]);
-    store.delete(0, "x");
-    store.crash(homes[0]);
-    store.start(homes[1]);
-    assert_eq!(store.get(1, "x"), None);
+fn skewed_replica_stores_seemingly_expired_tombstone() {
+    let spec = Spec { hints: false, anti_entropy_interval: None, read_repair: false, ..spec() };
+    let mut cluster = TestCluster::new(18, 3, spec, &[]);
+    let replicas = cluster.replicas("x");
+    cluster.crash(replicas[2]);
+    cluster.put(0, "x", "one");
+    cluster.start(replicas[2]);
+    cluster.apply(|world, out| world.skew(replicas[2], 60_000_000, out));
+    cluster.crash(replicas[1]);
+    cluster.delete(0, "x");
+    cluster.crash(replicas[0]);
+    cluster.start(replicas[1]);
+    assert_eq!(cluster.get(1, "x"), None);
 }
 
 #[test]
-fn a_delete_on_one_disk_takes_no_hint_of_an_acknowledged_write_along() {
-    let grace = Span::seconds(1);
-    let spec = Spec { sloppy: true, lww: true, entropy: None, read_repair: false, ..spec() };
-    let spec = Spec { grace, hints_last: Span::millis(500), ..spec };
-    let mut store = Store::new(25, 4, spec, &[]);
-    let homes = store.homes("x");
-    store.crash(homes[1]);
-    store.crash(homes[2]);
+fn unacked_delete_does_not_drop_hint_of_acked_write() {
+    let grace = Duration::seconds(1);
+    let spec =
+        Spec { sloppy: true, lww: true, anti_entropy_interval: None, read_repair: false, ..spec() };
+    let spec = Spec { gc_grace: grace, hint_ttl: Duration::millis(500), ..spec };
+    let mut cluster = TestCluster::new(25, 4, spec, &[]);
+    let replicas = cluster.replicas("x");
+    cluster.crash(replicas[1]);
+    cluster.crash(replicas[2]);
     // The write reaches one replica, plus a hint on the fourth node.
-    store.put(0, "x", "one");
-    let fourth = store.layout.preference(&Key::new("x")).others[0];
-    store.cut(fourth);
-    let delete = Request::Put(Key::new("x"), Box::new(Value::Gone), Some(Level::All));
-    assert_eq!(store.ask(0, delete), Outcome::Unknown);
-    store.heal();
+    cluster.put(0, "x", "one");
+    let fourth = cluster.layout.preference_list(&Key::new("x")).fallbacks[0];
+    cluster.isolate(fourth);
+    let delete =
+        Request::Put(Key::new("x"), Box::new(Value::Tombstone), Some(ConsistencyLevel::All));
+    assert_eq!(cluster.execute(0, delete), Outcome::Unknown);
+    cluster.heal();
     // The tombstone expires and the replica asks the hint holders to confirm it.
-    store.run(Span::seconds(6));
-    store.act(|world, out| world.wipe(homes[0], out));
-    store.start(homes[0]);
-    store.start(homes[1]);
-    store.start(homes[2]);
-    store.run(Span::seconds(3));
-    store.get(1, "x");
-    assert_eq!(store.laws.idle(Law::Kept), None);
-    assert!(store.laws.holds(Law::Kept), "{}", store.laws.measured(Law::Kept));
+    cluster.run(Duration::seconds(6));
+    cluster.apply(|world, out| world.wipe(replicas[0], out));
+    cluster.start(replicas[0]);
+    cluster.start(replicas[1]);
+    cluster.start(replicas[2]);
+    cluster.run(Duration::seconds(3));
+    cluster.get(1, "x");
+    assert_eq!(cluster.checker.untested_reason(QuorumInvariant::Durability), None);
+    assert!(
+        cluster.checker.holds(QuorumInvariant::Durability),
+        "{}",
+        cluster.checker.summary(QuorumInvariant::Durability)
+    );
 }

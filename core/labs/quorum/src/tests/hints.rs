@@ -3,180 +3,205 @@
 use super::*;
 
 #[test]
-fn with_two_homes_away_a_strict_store_says_no_and_a_sloppy_one_takes_hints() {
+fn only_sloppy_quorum_accepts_write_with_two_replicas_down() {
     for sloppy in [false, true] {
-        let spec = Spec { sloppy, entropy: None, read_repair: false, ..spec() };
-        let mut store = Store::new(2, 6, spec, &[]);
-        let homes = store.homes("x");
-        store.crash(homes[0]);
-        store.crash(homes[1]);
-        let outcome = store.put_by(0, "x", "one", None);
+        let spec = Spec { sloppy, anti_entropy_interval: None, read_repair: false, ..spec() };
+        let mut cluster = TestCluster::new(2, 6, spec, &[]);
+        let replicas = cluster.replicas("x");
+        cluster.crash(replicas[0]);
+        cluster.crash(replicas[1]);
+        let outcome = cluster.put_with_level(0, "x", "one", None);
         match sloppy {
             false => assert_eq!(outcome, Outcome::Unknown),
             true => assert!(matches!(outcome, Outcome::Written(_)), "{outcome:?}"),
         }
-        assert!(store.count(|note| matches!(note, Note::Unmet { .. })) > 0 || sloppy);
-        store.start(homes[0]);
-        store.start(homes[1]);
-        store.run(Span::seconds(2));
-        assert!(store.count(|note| matches!(note, Note::HandedOver { .. })) >= 2);
-        assert_eq!(store.get(1, "x").as_deref(), Some("one"));
-        store.assert_held(&[Law::Converged]);
+        assert!(
+            cluster.count_events(|event| matches!(event, QuorumEvent::QuorumFailed { .. })) > 0
+                || sloppy
+        );
+        cluster.start(replicas[0]);
+        cluster.start(replicas[1]);
+        cluster.run(Duration::seconds(2));
+        assert!(
+            cluster.count_events(|event| matches!(event, QuorumEvent::HintDelivered { .. })) >= 2
+        );
+        assert_eq!(cluster.get(1, "x").as_deref(), Some("one"));
+        cluster.assert_invariants(&[QuorumInvariant::Converged]);
     }
 }
 
 #[test]
-fn a_hint_outlives_a_restart_of_its_keeper() {
-    let spec = Spec { entropy: None, read_repair: false, ..spec() };
-    let mut store = Store::new(6, 3, spec, &[]);
-    let homes = store.homes("x");
-    store.crash(homes[0]);
-    store.put(0, "x", "one");
-    for home in &homes[1..] {
-        store.crash(*home);
+fn hint_survives_restart() {
+    let spec = Spec { anti_entropy_interval: None, read_repair: false, ..spec() };
+    let mut cluster = TestCluster::new(6, 3, spec, &[]);
+    let replicas = cluster.replicas("x");
+    cluster.crash(replicas[0]);
+    cluster.put(0, "x", "one");
+    for replica in &replicas[1..] {
+        cluster.crash(*replica);
     }
-    for home in &homes[1..] {
-        store.start(*home);
+    for replica in &replicas[1..] {
+        cluster.start(*replica);
     }
-    store.notes.clear();
-    store.start(homes[0]);
-    store.run(Span::seconds(2));
-    assert_eq!(store.count(|note| matches!(note, Note::HandedOver { .. })), 1);
-    store.assert_held(&[Law::Converged]);
+    cluster.events.clear();
+    cluster.start(replicas[0]);
+    cluster.run(Duration::seconds(2));
+    assert_eq!(cluster.count_events(|event| matches!(event, QuorumEvent::HintDelivered { .. })), 1);
+    cluster.assert_invariants(&[QuorumInvariant::Converged]);
 }
 
-fn handed_over(bugs: &[Bug]) -> Store {
-    let spec = Spec { sloppy: true, entropy: None, read_repair: false, ..spec() };
-    let mut store = Store::new(9, 6, spec, bugs);
-    let homes = store.homes("x");
-    for home in &homes {
-        store.crash(*home);
+fn write_with_all_replicas_down(bugs: &[Bug]) -> TestCluster {
+    let spec = Spec { sloppy: true, anti_entropy_interval: None, read_repair: false, ..spec() };
+    let mut cluster = TestCluster::new(9, 6, spec, bugs);
+    let replicas = cluster.replicas("x");
+    for replica in &replicas {
+        cluster.crash(*replica);
     }
-    store.put(0, "x", "one");
-    for home in &homes {
-        store.start(*home);
+    cluster.put(0, "x", "one");
+    for replica in &replicas {
+        cluster.start(*replica);
     }
-    store.run(Span::seconds(3));
-    store
+    cluster.run(Duration::seconds(3));
+    cluster
 }
 
 #[test]
-fn a_hint_that_is_dropped_is_a_lost_write() {
-    let mut right = handed_over(&[]);
-    assert_eq!(right.get(1, "x").as_deref(), Some("one"));
-    assert!(right.laws.holds(Law::Kept) && right.laws.holds(Law::Converged));
-    let broken = handed_over(&[Bug::DropHints]);
-    assert!(!broken.laws.holds(Law::Kept));
+fn drop_hints_bug_loses_write() {
+    let mut correct = write_with_all_replicas_down(&[]);
+    assert_eq!(correct.get(1, "x").as_deref(), Some("one"));
+    assert!(
+        correct.checker.holds(QuorumInvariant::Durability)
+            && correct.checker.holds(QuorumInvariant::Converged)
+    );
+    let buggy = write_with_all_replicas_down(&[Bug::DropHints]);
+    assert!(!buggy.checker.holds(QuorumInvariant::Durability));
 }
 
 /// Writes while two replicas are partitioned, then reads from only those two before handoff.
-fn sloppy_write(bugs: &[Bug]) -> Store {
-    let spec = Spec { sloppy: true, entropy: None, ..spec() };
-    let mut store = Store::new(11, 6, spec, bugs);
-    let homes = store.homes("x");
-    store.put(0, "x", "old");
-    store.cut(homes[0]);
-    store.cut(homes[1]);
-    store.put(0, "x", "new");
+fn sloppy_write(bugs: &[Bug]) -> TestCluster {
+    let spec = Spec { sloppy: true, anti_entropy_interval: None, ..spec() };
+    let mut cluster = TestCluster::new(11, 6, spec, bugs);
+    let replicas = cluster.replicas("x");
+    cluster.put(0, "x", "old");
+    cluster.isolate(replicas[0]);
+    cluster.isolate(replicas[1]);
+    cluster.put(0, "x", "new");
     // Crash the only up-to-date replica and all hint holders.
-    for node in (0..6).map(NodeId).filter(|node| *node != homes[0] && *node != homes[1]) {
-        store.crash(node);
+    for node in (0..6).map(NodeId).filter(|node| *node != replicas[0] && *node != replicas[1]) {
+        cluster.crash(node);
     }
-    store.heal();
-    store.get(1, "x");
-    store
+    cluster.heal();
+    cluster.get(1, "x");
+    cluster
 }
 
 #[test]
-fn a_hint_that_counts_as_a_copy_makes_a_read_miss_a_write() {
-    let right = sloppy_write(&[]);
-    assert!(right.laws.holds(Law::SeesLast));
-    assert!(!sloppy_write(&[Bug::SloppyStrict]).laws.holds(Law::SeesLast));
+fn sloppy_strict_bug_causes_stale_read() {
+    let correct = sloppy_write(&[]);
+    assert!(correct.checker.holds(QuorumInvariant::ReadsLatestWrite));
+    assert!(!sloppy_write(&[Bug::SloppyStrict]).checker.holds(QuorumInvariant::ReadsLatestWrite));
 }
 
 #[test]
-fn the_disk_of_a_coordinator_counts_once_for_a_sloppy_write() {
-    let mut store = Store::new(16, 3, Spec { sloppy: true, ..spec() }, &[]);
-    let homes = store.homes("x");
-    store.crash(homes[1]);
-    store.crash(homes[2]);
-    assert_eq!(store.put_by(0, "x", "one", None), Outcome::Unknown);
-    assert!(store.count(|note| matches!(note, Note::Kept { .. })) > 0);
+fn coordinator_disk_counts_once() {
+    let mut cluster = TestCluster::new(16, 3, Spec { sloppy: true, ..spec() }, &[]);
+    let replicas = cluster.replicas("x");
+    cluster.crash(replicas[1]);
+    cluster.crash(replicas[2]);
+    assert_eq!(cluster.put_with_level(0, "x", "one", None), Outcome::Unknown);
+    assert!(cluster.count_events(|event| matches!(event, QuorumEvent::HintStored { .. })) > 0);
     // A second disk is enough.
-    store.start(homes[1]);
-    store.put(0, "x", "two");
+    cluster.start(replicas[1]);
+    cluster.put(0, "x", "two");
 }
 
 #[test]
-fn hints_that_count_outlast_their_age_and_bring_nothing_back() {
-    let grace = Span::seconds(2);
-    let spec = Spec { sloppy: true, entropy: None, read_repair: false, grace, ..spec() };
-    let spec = Spec { hints_last: Span::seconds(1), ..spec };
-    let mut store = Store::new(19, 6, spec, &[]);
-    let homes = store.homes("x");
-    for home in &homes {
-        store.crash(*home);
+fn quorum_hints_neither_expire_nor_resurrect() {
+    let grace = Duration::seconds(2);
+    let spec = Spec {
+        sloppy: true,
+        anti_entropy_interval: None,
+        read_repair: false,
+        gc_grace: grace,
+        ..spec()
+    };
+    let spec = Spec { hint_ttl: Duration::seconds(1), ..spec };
+    let mut cluster = TestCluster::new(19, 6, spec, &[]);
+    let replicas = cluster.replicas("x");
+    for replica in &replicas {
+        cluster.crash(*replica);
     }
-    store.put(0, "x", "one");
-    store.run(Span::seconds(10));
-    for home in &homes {
-        store.start(*home);
+    cluster.put(0, "x", "one");
+    cluster.run(Duration::seconds(10));
+    for replica in &replicas {
+        cluster.start(*replica);
     }
-    store.run(Span::seconds(2));
-    assert_eq!(store.get(1, "x").as_deref(), Some("one"));
+    cluster.run(Duration::seconds(2));
+    assert_eq!(cluster.get(1, "x").as_deref(), Some("one"));
     // An undelivered hint blocks the purge, regardless of its holder's clock.
-    store.cut(homes[0]);
-    store.put(0, "x", "two");
-    let keeps = |store: &Store, node: &NodeId| match store.world.machine(*node) {
+    cluster.isolate(replicas[0]);
+    cluster.put(0, "x", "two");
+    let has_hints = |cluster: &TestCluster, node: &NodeId| match cluster.world.machine(*node) {
         Some(Process::Node(node)) => !node.hints().is_empty(),
         Some(Process::Client(_)) | None => false,
     };
-    let keeper = (0..6).map(NodeId).find(|node| keeps(&store, node)).expect("somebody keeps it");
-    store.crash(keeper);
-    store.heal();
-    store.delete(0, "x");
-    store.run(Span::seconds(8));
-    assert_eq!(store.count(|note| matches!(note, Note::Collected(_))), 0, "a hint is left");
-    store.act(|world, out| world.skew(keeper, -60_000_000, out));
-    store.start(keeper);
-    store.run(Span::seconds(8));
-    assert!(store.count(|note| matches!(note, Note::Collected(_))) >= 3);
-    assert_eq!(store.get_by(1, "x", Some(Level::All)), None);
-    assert!(store.laws.holds(Law::DeletedStays) && store.laws.holds(Law::Kept));
+    let hint_holder =
+        (0..6).map(NodeId).find(|node| has_hints(&cluster, node)).expect("somebody keeps it");
+    cluster.crash(hint_holder);
+    cluster.heal();
+    cluster.delete(0, "x");
+    cluster.run(Duration::seconds(8));
+    assert_eq!(
+        cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))),
+        0,
+        "a hint is left"
+    );
+    cluster.apply(|world, out| world.skew(hint_holder, -60_000_000, out));
+    cluster.start(hint_holder);
+    cluster.run(Duration::seconds(8));
+    assert!(cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))) >= 3);
+    assert_eq!(cluster.get_with_level(1, "x", Some(ConsistencyLevel::All)), None);
+    assert!(
+        cluster.checker.holds(QuorumInvariant::NoResurrection)
+            && cluster.checker.holds(QuorumInvariant::Durability)
+    );
 }
 
 #[test]
-fn one_node_is_asked_once_for_a_hint_of_a_write() {
-    let spec = Spec { sloppy: true, entropy: None, read_repair: false, ..spec() };
-    let mut store = Store::new(22, 6, spec, &[]);
-    store.crash(store.homes("x")[0]);
+fn write_is_hinted_once() {
+    let spec = Spec { sloppy: true, anti_entropy_interval: None, read_repair: false, ..spec() };
+    let mut cluster = TestCluster::new(22, 6, spec, &[]);
+    cluster.crash(cluster.replicas("x")[0]);
     for number in 0..12 {
-        store.put(0, "x", &format!("v{number}"));
+        cluster.put(0, "x", &format!("v{number}"));
     }
-    let mut kept: Vec<Version> = Vec::new();
-    for note in &store.notes {
-        if let Note::Kept { record, .. } = note {
-            kept.extend(record.cells.values().iter().map(|(_, cell)| cell.version));
+    let mut hinted: Vec<Version> = Vec::new();
+    for event in &cluster.events {
+        if let QuorumEvent::HintStored { record, .. } = event {
+            hinted.extend(record.cells.values().iter().map(|(_, cell)| cell.version));
         }
     }
-    let count = kept.len();
-    kept.sort();
-    kept.dedup();
-    assert!(count >= 12 && kept.len() == count, "{count} hints of {} writes", kept.len());
+    let count = hinted.len();
+    hinted.sort();
+    hinted.dedup();
+    assert!(count >= 12 && hinted.len() == count, "{count} hints of {} writes", hinted.len());
 }
 
 #[test]
-fn any_is_met_by_a_hint_in_a_strict_store_too_and_answers_no_read() {
-    let mut store = Store::new(24, 5, spec(), &[]);
-    for home in store.homes("x") {
-        store.crash(home);
+fn hint_satisfies_any_in_strict_store() {
+    let mut cluster = TestCluster::new(24, 5, spec(), &[]);
+    for replica in cluster.replicas("x") {
+        cluster.crash(replica);
     }
-    let any = store.put_by(0, "x", "one", Some(Level::Any));
+    let any = cluster.put_with_level(0, "x", "one", Some(ConsistencyLevel::Any));
     assert!(matches!(any, Outcome::Written(_)), "{any:?}");
-    assert_eq!(store.put_by(0, "x", "two", Some(Level::One)), Outcome::Unknown);
-    for home in store.homes("x") {
-        store.start(home);
+    assert_eq!(
+        cluster.put_with_level(0, "x", "two", Some(ConsistencyLevel::One)),
+        Outcome::Unknown
+    );
+    for replica in cluster.replicas("x") {
+        cluster.start(replica);
     }
-    store.run(Span::seconds(2));
-    assert_eq!(store.get(1, "x").as_deref(), Some("one"));
+    cluster.run(Duration::seconds(2));
+    assert_eq!(cluster.get(1, "x").as_deref(), Some("one"));
 }

@@ -8,13 +8,16 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use shardlab_base::{NodeId, Rng, Span};
+use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_lab_quorum::layout::Layout;
-use shardlab_lab_quorum::reach::{ClientConfig, Start};
-use shardlab_lab_quorum::{Config, Note, Process, Request, Spec};
-use shardlab_quorum::Site;
-use shardlab_runtime::client::Noted;
-use shardlab_sim::{Cut, DiskProfile, Event, Kind, LinkProfile, Power, Side, World};
+use shardlab_lab_quorum::router::{ClientConfig, QuorumRouterConfig};
+use shardlab_lab_quorum::{Config, Process, QuorumEvent, Request, Spec};
+use shardlab_quorum::NodeLocation;
+use shardlab_runtime::client::NodeEvent;
+use shardlab_sim::{
+    DiskProfile, Event, LinkProfile, NetworkPartition, NodeSelector, PowerState, SimEventKind,
+    World,
+};
 use shardlab_storage::{Key, Value};
 
 const NODES: u32 = 5;
@@ -23,96 +26,104 @@ const CLIENTS: u32 = 4;
 const CARTS: u64 = 50;
 
 #[derive(Clone, Copy)]
-struct Run {
+struct CartWorkload {
     visits: u64,
     /// Visits per million in which robots write the same cart concurrently.
-    robots: u32,
+    robots_ppm: u32,
     /// Enables crashes and partitions.
     failures: bool,
 }
 
-struct Store {
+struct TestCluster {
     world: World<Process>,
     /// Reads by the number of versions that they returned.
     versions: BTreeMap<usize, u64>,
     failed: u64,
 }
 
-impl Store {
+impl TestCluster {
     fn new(seed: u64) -> Self {
-        let row: Vec<(NodeId, Rc<str>, Site)> = (0..NODES)
-            .map(|node| (NodeId(node), format!("n{node}").into(), Site::default()))
+        let members: Vec<(NodeId, Rc<str>, NodeLocation)> = (0..NODES)
+            .map(|node| (NodeId(node), format!("n{node}").into(), NodeLocation::default()))
             .collect();
         let spec = Spec::default();
-        let layout = Rc::new(Layout::new(&row, spec.replicas as usize));
+        let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
         let mut world = World::new(seed, LinkProfile::default());
-        let config = Rc::new(spec.build(layout.clone(), &[]));
+        let config = Rc::new(spec.node_config(layout.clone(), &[]));
         for node in 0..NODES {
             world.add(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
         }
         for client in 0..CLIENTS {
-            let start = Start {
+            let start = QuorumRouterConfig {
                 layout: layout.clone(),
                 lww: false,
                 sloppy: false,
                 region: 0,
-                reads: spec.reads(),
-                writes: spec.writes(),
+                read_quorum: spec.read_quorum(),
+                write_quorum: spec.write_quorum(),
             };
-            let config = Rc::new(ClientConfig::new((Span::millis(150), Span::millis(600)), start));
+            let config =
+                Rc::new(ClientConfig::new((Duration::millis(150), Duration::millis(600)), start));
             world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
         }
-        let mut store = Self { world, versions: BTreeMap::new(), failed: 0 };
+        let mut cluster = Self { world, versions: BTreeMap::new(), failed: 0 };
         for node in 0..NODES + CLIENTS {
-            store.act(|world, out| world.start(NodeId(node), out));
+            cluster.apply(|world, out| world.start(NodeId(node), out));
         }
-        store
+        cluster
     }
 
-    fn act(&mut self, act: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
+    fn apply(&mut self, apply: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
         let mut out = Vec::new();
-        act(&mut self.world, &mut out);
+        apply(&mut self.world, &mut out);
         for event in out {
             match event.kind {
-                Kind::Noted(Noted::Own(Note::Saw { versions, .. })) if !versions.is_empty() => {
+                SimEventKind::Traced(NodeEvent::Lab(QuorumEvent::ReadCompleted {
+                    versions,
+                    ..
+                })) if !versions.is_empty() => {
                     *self.versions.entry(versions.len()).or_default() += 1;
                 }
-                Kind::Noted(Noted::Own(Note::GaveUp { .. })) => self.failed += 1,
+                SimEventKind::Traced(NodeEvent::Lab(QuorumEvent::Abandoned { .. })) => {
+                    self.failed += 1
+                }
                 _ => {}
             }
         }
     }
 
-    fn run(&mut self, span: Span) {
-        let until = self.world.now() + span;
-        self.act(|world, out| {
-            while world.due().is_some_and(|due| due <= until) {
+    fn run(&mut self, duration: Duration) {
+        let until = self.world.now() + duration;
+        self.apply(|world, out| {
+            while world.next_due().is_some_and(|due| due <= until) {
                 world.step(out);
             }
-            world.wait(until);
+            world.advance_to(until);
         });
     }
 
-    fn ask(&mut self, client: u64, request: Request) {
-        self.act(|world, out| {
+    fn submit(&mut self, client: u64, request: Request) {
+        self.apply(|world, out| {
             world.request(NodeId(NODES + client as u32), request, out);
         });
     }
 
-    fn fail(&mut self, rng: &mut Rng) {
+    fn inject_fault(&mut self, rng: &mut Rng) {
         let node = NodeId(rng.below(u64::from(NODES)) as u32);
         match rng.below(4) {
-            0 => self.act(|world, out| world.crash(node, out)),
+            0 => self.apply(|world, out| world.crash(node, out)),
             1 => {
                 let (left, right) = (Vec::from([node]), Vec::from([node]));
-                let (left, right) = (Side::These(left), Side::AllBut(right));
-                self.act(|world, out| world.cut(Cut { left, right, one_way: false }, out));
+                let (left, right) = (NodeSelector::Only(left), NodeSelector::AllExcept(right));
+                self.apply(|world, out| {
+                    world.partition(NetworkPartition { left, right, one_way: false }, out)
+                });
             }
             _ => {
-                self.act(World::heal);
+                self.apply(World::heal);
                 for node in (0..NODES).map(NodeId) {
-                    if self.world.power(node) == Power::Down {
-                        self.act(|world, out| world.start(node, out));
+                    if self.world.power(node) == PowerState::Down {
+                        self.apply(|world, out| world.start(node, out));
                     }
                 }
             }
@@ -121,45 +132,45 @@ impl Store {
 }
 
 /// In each visit, every writer reads the cart and writes it back.
-fn visits(run: Run) -> Store {
-    let (mut store, mut rng) = (Store::new(7), Rng::derive(7, 23));
+fn run_workload(run: CartWorkload) -> TestCluster {
+    let (mut cluster, mut rng) = (TestCluster::new(7), Rng::derive(7, 23));
     for visit in 0..run.visits {
         let key = Key::new(&format!("cart{}", rng.below(CARTS)));
         // After the first robot, each further one joins with probability 1/2.
-        let mut writers = 1 + u64::from(rng.chance(run.robots));
-        while (2..u64::from(CLIENTS)).contains(&writers) && rng.chance(500_000) {
+        let mut writers = 1 + u64::from(rng.bernoulli(run.robots_ppm));
+        while (2..u64::from(CLIENTS)).contains(&writers) && rng.bernoulli(500_000) {
             writers += 1;
         }
         for client in 0..writers {
-            store.ask(client, Request::Get(key.clone(), None));
+            cluster.submit(client, Request::Get(key.clone(), None));
         }
-        store.run(Span::millis(if run.failures { 700 } else { 10 }));
+        cluster.run(Duration::millis(if run.failures { 700 } else { 10 }));
         for client in 0..writers {
             let stamp = (visit * u64::from(CLIENTS) + client) as u32;
             let value = Box::new(Value::Filler { stamp, bytes: 8 });
-            store.ask(client, Request::Put(key.clone(), value, None));
+            cluster.submit(client, Request::Put(key.clone(), value, None));
         }
-        store.run(Span::millis(if run.failures { 700 } else { 10 }));
-        if run.failures && rng.chance(400_000) {
-            store.fail(&mut rng);
+        cluster.run(Duration::millis(if run.failures { 700 } else { 10 }));
+        if run.failures && rng.bernoulli(400_000) {
+            cluster.inject_fault(&mut rng);
         }
     }
-    store
+    cluster
 }
 
 #[test]
 #[ignore = "full tier: the estimate needs 100,000 operations"]
-fn writers_at_the_same_time_and_not_failures_make_versions() {
-    let robots = visits(Run { visits: 100_000, robots: 600, failures: false });
-    let failures = visits(Run { visits: 4_000, robots: 0, failures: true });
-    let share = |store: &Store, count: usize| {
-        let all: u64 = store.versions.values().sum();
-        store.versions.get(&count).copied().unwrap_or(0) as f64 * 100.0 / all as f64
+fn siblings_come_from_concurrent_writers_not_failures() {
+    let robots = run_workload(CartWorkload { visits: 100_000, robots_ppm: 600, failures: false });
+    let failures = run_workload(CartWorkload { visits: 4_000, robots_ppm: 0, failures: true });
+    let share = |cluster: &TestCluster, count: usize| {
+        let all: u64 = cluster.versions.values().sum();
+        cluster.versions.get(&count).copied().unwrap_or(0) as f64 * 100.0 / all as f64
     };
     println!("versions   paper       robots, no failures   failures, one writer");
     for (count, paper) in [(1, 99.94), (2, 0.00057), (3, 0.00047), (4, 0.00009)] {
-        let (here, failing) = (share(&robots, count), share(&failures, count));
-        println!("{count}        {paper:9.5} % {here:12.5} % {failing:20.5} %");
+        let (measured, failing) = (share(&robots, count), share(&failures, count));
+        println!("{count}        {paper:9.5} % {measured:12.5} % {failing:20.5} %");
     }
     println!("{} operations failed under failures", failures.failed);
     let one = share(&robots, 1);

@@ -4,7 +4,7 @@ use shardlab_testkit::{assert_holds, run_headless};
 
 use crate::LABS;
 
-const STORIES: &[&str] = &[
+const REGRESSIONS: &[&str] = &[
     "\
 title    clock set back to the start
 seed     1
@@ -362,7 +362,7 @@ expect   fresh
 ];
 
 /// Scenarios outside the fault model, with the invariants that they must violate.
-const BROKEN: &[(&str, &[&str])] = &[(
+const EXPECTED_VIOLATIONS: &[(&str, &[&str])] = &[(
     "\
 title    an acknowledged put comes a second time after its delete was forgotten
 seed     1
@@ -382,7 +382,7 @@ expect   failed = 0
     &["deleted-stays", "sees-last", "fresh"],
 )];
 
-const NEAR: &str = "\
+const LOCAL_QUORUM_SCENARIO: &str = "\
 title    LOCAL_QUORUM in two regions
 seed     1
 quorum   6 nodes, 6 replicas, wait 400ms, timeout 1s
@@ -399,23 +399,23 @@ expect   fresh
 ";
 
 #[test]
-fn reads_and_writes_of_one_region_are_judged() {
-    assert_holds(&run_headless(LABS, NEAR));
+fn local_quorum_reads_are_checked() {
+    assert_holds(&run_headless(LABS, LOCAL_QUORUM_SCENARIO));
 }
 
 #[test]
-fn what_a_store_cannot_bear_breaks_its_laws() {
-    for (text, broken) in BROKEN {
-        for verdict in run_headless(LABS, text).verdicts() {
-            let fails = broken.contains(&verdict.text.as_str());
-            assert_eq!(verdict.holds, Some(!fails), "{text}\n{verdict:?}");
+fn faults_outside_model_violate_invariants() {
+    for (scenario, violated) in EXPECTED_VIOLATIONS {
+        for verdict in run_headless(LABS, scenario).verdicts() {
+            let fails = violated.contains(&verdict.text.as_str());
+            assert_eq!(verdict.holds, Some(!fails), "{scenario}\n{verdict:?}");
         }
     }
 }
 
 #[test]
-fn what_clients_are_told_stands_on_disks() {
-    for text in STORIES {
-        assert_holds(&run_headless(LABS, text));
+fn regression_scenarios_hold() {
+    for scenario in REGRESSIONS {
+        assert_holds(&run_headless(LABS, scenario));
     }
 }

@@ -6,70 +6,101 @@
 mod cluster;
 mod faults;
 
-use cluster::{Day, Seen};
+use cluster::{Coverage, SwarmRun};
 use shardlab_lab_quorum::bugs::Bug;
-use shardlab_lab_quorum::law::Law;
+use shardlab_lab_quorum::invariants::QuorumInvariant;
 use shardlab_testkit::scale;
 
-const LAWS: [Law; 4] = [Law::SeesLast, Law::Kept, Law::Converged, Law::DeletedStays];
+const INVARIANTS: [QuorumInvariant; 4] = [
+    QuorumInvariant::ReadsLatestWrite,
+    QuorumInvariant::Durability,
+    QuorumInvariant::Converged,
+    QuorumInvariant::NoResurrection,
+];
 
 #[test]
-fn on_bad_days_the_laws_hold_and_copies_agree_again() {
-    let mut all = Seen::default();
-    let mut wrong = Vec::new();
+fn invariants_hold_under_random_faults() {
+    let mut totals = Coverage::default();
+    let mut failures = Vec::new();
     let seeds = scale::seeds(16, 0..=299);
     for &seed in &seeds {
-        let day = Day::live(seed, &[]);
-        for law in LAWS {
-            if !day.laws.holds(law) {
-                let words = day.laws.measured(law);
-                let apart: Vec<&str> = day.laws.apart().map(|(key, _)| key.text()).collect();
-                wrong.push(format!("day {seed}: {law:?}: {words} {apart:?}; {:?}", day.spec));
+        let run = SwarmRun::simulate(seed, &[]);
+        for invariant in INVARIANTS {
+            if !run.checker.holds(invariant) {
+                let summary = run.checker.summary(invariant);
+                let divergent: Vec<&str> =
+                    run.checker.divergent_keys().map(|(key, _)| key.text()).collect();
+                failures.push(format!(
+                    "day {seed}: {invariant:?}: {summary} {divergent:?}; {:?}",
+                    run.spec
+                ));
             }
         }
-        let seen = day.seen;
-        for (sum, one) in [
-            (&mut all.reads, seen.reads),
-            (&mut all.losses, seen.losses),
-            (&mut all.healed, seen.healed),
-            (&mut all.deletes, seen.deletes),
-            (&mut all.siblings, seen.siblings),
-            (&mut all.repairs, seen.repairs),
-            (&mut all.hints, seen.hints),
-            (&mut all.handed, seen.handed),
-            (&mut all.differing, seen.differing),
-            (&mut all.collected, seen.collected),
-            (&mut all.unmet, seen.unmet),
-            (&mut all.wiped, seen.wiped),
-            (&mut all.near, seen.near),
-            (&mut all.events, seen.events),
+        let coverage = run.coverage;
+        for (sum, value) in [
+            (&mut totals.reads, coverage.reads),
+            (&mut totals.losses, coverage.losses),
+            (&mut totals.reconverged, coverage.reconverged),
+            (&mut totals.deletes, coverage.deletes),
+            (&mut totals.siblings, coverage.siblings),
+            (&mut totals.repairs, coverage.repairs),
+            (&mut totals.hints, coverage.hints),
+            (&mut totals.hints_delivered, coverage.hints_delivered),
+            (&mut totals.tree_diffs, coverage.tree_diffs),
+            (&mut totals.tombstones_purged, coverage.tombstones_purged),
+            (&mut totals.quorum_failures, coverage.quorum_failures),
+            (&mut totals.wiped, coverage.wiped),
+            (&mut totals.local_reads, coverage.local_reads),
+            (&mut totals.events, coverage.events),
         ] {
-            *sum += one;
+            *sum += value;
         }
-        for (sum, one) in all.weather.iter_mut().zip(seen.weather) {
-            *sum += one;
+        for (sum, value) in totals.extra_faults.iter_mut().zip(coverage.extra_faults) {
+            *sum += value;
         }
     }
-    println!("{all:?}");
-    assert!(wrong.is_empty(), "{} of {:?}\n{}", wrong.len(), seeds.len(), wrong.join("\n"));
+    println!("{totals:?}");
+    assert!(
+        failures.is_empty(),
+        "{} of {:?}\n{}",
+        failures.len(),
+        seeds.len(),
+        failures.join("\n")
+    );
     if !scale::is_replay() {
         let runs = seeds.len() as u64;
-        let counts = [all.reads, all.losses, all.healed, all.deletes, all.siblings, all.repairs];
-        assert!(counts.iter().all(|count| *count > runs / 3), "{all:?}");
-        let counts = [all.hints, all.handed, all.differing, all.collected, all.unmet, all.wiped];
-        assert!(counts.iter().all(|count| *count > runs / 3), "{all:?}");
+        let counts = [
+            totals.reads,
+            totals.losses,
+            totals.reconverged,
+            totals.deletes,
+            totals.siblings,
+            totals.repairs,
+        ];
+        assert!(counts.iter().all(|count| *count > runs / 3), "{totals:?}");
+        let counts = [
+            totals.hints,
+            totals.hints_delivered,
+            totals.tree_diffs,
+            totals.tombstones_purged,
+            totals.quorum_failures,
+            totals.wiped,
+        ];
+        assert!(counts.iter().all(|count| *count > runs / 3), "{totals:?}");
         assert!(
-            all.near > runs / 3 && all.weather.iter().all(|count| *count > runs / 10),
-            "{all:?}"
+            totals.local_reads > runs / 3
+                && totals.extra_faults.iter().all(|count| *count > runs / 10),
+            "{totals:?}"
         );
     }
 }
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
-fn each_mistake_is_found_by_some_day() {
+fn every_planted_bug_is_found_by_some_seed() {
     for bug in [Bug::NoTombstones, Bug::DropHints, Bug::BlindRepair, Bug::SloppyStrict] {
-        let found = (0..400).find_map(|seed| Some((seed, Day::live(seed, &[bug]).broken()?)));
+        let found = (0..400)
+            .find_map(|seed| Some((seed, SwarmRun::simulate(seed, &[bug]).first_violation()?)));
         println!("{bug:?}: {found:?}");
         assert!(found.is_some(), "{bug:?}");
     }

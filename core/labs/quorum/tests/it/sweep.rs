@@ -4,7 +4,7 @@ use shardlab_testkit::{counters, run_headless, scale, sweep, violations};
 
 use crate::LABS;
 
-const DAY: &str = "\
+const SCENARIO_TEMPLATE: &str = "\
 network  latency 1ms..3ms
 traffic  c: 40/s, 50% get 40% put 10% delete, keys uniform of 6, 5 clients
 traffic  d: 4/s, 100% delete, keys uniform of 6, 2 clients
@@ -19,7 +19,7 @@ expect   deleted-stays
 expect   converged
 ";
 
-const STORES: [&str; 5] = [
+const CLUSTERS: [&str; 5] = [
     "quorum 5 nodes, 3 replicas, tombstones keep 2s",
     "quorum 3 nodes, 3 replicas, lww, no hints",
     "quorum 6 nodes, 3 replicas, sloppy, tombstones keep 2s",
@@ -28,24 +28,24 @@ const STORES: [&str; 5] = [
 ];
 
 /// All faults, a seed-dependent subset, or repeated wipes.
-const MIXES: [&str; 4] = [
+const FAULT_MIXES: [&str; 4] = [
     "crash blackout pause wipe cut one-way lose duplicate reorder slow skew jump corrupt tear full lie double",
     "mix",
     "mix",
     "wipe crash cut wipe",
 ];
 
-fn day(seed: u64) -> String {
-    let store = STORES[(seed % STORES.len() as u64) as usize];
-    let mix = MIXES[(seed % MIXES.len() as u64) as usize];
-    format!("seed {seed}\n{store}\n{}", DAY.replace("MIX", mix))
+fn scenario(seed: u64) -> String {
+    let cluster = CLUSTERS[(seed % CLUSTERS.len() as u64) as usize];
+    let mix = FAULT_MIXES[(seed % FAULT_MIXES.len() as u64) as usize];
+    format!("seed {seed}\n{cluster}\n{}", SCENARIO_TEMPLATE.replace("MIX", mix))
 }
 
 #[test]
-fn whatever_the_seed_the_laws_hold() {
+fn invariants_hold_for_all_seeds() {
     let seeds = scale::seeds(8, 1..=300);
     let totals = sweep(&seeds, |seed| {
-        let session = run_headless(LABS, &day(seed));
+        let session = run_headless(LABS, &scenario(seed));
         assert_eq!(session.diagnostics(), []);
         let names = ["judged-reads", "repaired-records", "collected", "handed-over", "operations"];
         let verdicts = session.verdicts();
@@ -57,10 +57,11 @@ fn whatever_the_seed_the_laws_hold() {
     if scale::is_replay() {
         return;
     }
-    let [judged, repaired, collected, handed, operations, untested @ .., kept_untested] = totals;
+    let [checked, repaired, collected, delivered, operations, untested @ .., kept_untested] =
+        totals;
     let runs = seeds.len() as u64;
-    assert!(judged > runs * 100 && repaired > runs && collected > runs);
-    assert!(handed > runs && operations > runs * 300);
+    assert!(checked > runs * 100 && repaired > runs && collected > runs);
+    assert!(delivered > runs && operations > runs * 300);
     assert!(untested.iter().all(|count| 10 * count < runs));
     // Only the minority of schedules that lose a disk exercise `kept`.
     assert!(10 * kept_untested < 9 * runs);

@@ -2,111 +2,129 @@
 
 use std::fs;
 
-use shardlab_lab_quorum::fact::{LEAVES, copies, hints, notable, trees};
+use shardlab_lab_quorum::fact::{
+    MERKLE_LEAVES, hints, key_replicas, merkle_diffs, most_divergent_key,
+};
 use shardlab_runtime::session::{Session, Time};
 use shardlab_testkit::files;
 
 use crate::LABS;
 
 /// Runs a gallery scenario and seeks to `micros`.
-fn at(name: &str, moment: u64) -> Session {
+fn session_at(name: &str, micros: u64) -> Session {
     let file = files::root().join("static/scenarios/quorum").join(name);
-    let text = fs::read_to_string(file).expect("the scenario is there");
-    let mut session = Session::open(LABS, &text);
+    let scenario = fs::read_to_string(file).expect("the scenario is there");
+    let mut session = Session::open(LABS, &scenario);
     while !session.compute(1_000) {}
-    session.seek(Time(moment));
+    session.seek(Time(micros));
     session
 }
 
 #[test]
-fn hints_are_seen_with_their_keepers_until_their_home_has_them() {
-    let (away, back) = (at("quorum-hints.lab", 3_000_000), at("quorum-hints.lab", 9_000_000));
-    let kept = hints(away.site(0));
-    assert!(!kept.is_empty());
-    for hint in &kept {
-        assert_eq!(away.name(hint.home), "n2");
-        assert_ne!(hint.keeper, hint.home);
+fn hints_are_shown_until_delivered() {
+    let (during_outage, recovered) =
+        (session_at("quorum-hints.lab", 3_000_000), session_at("quorum-hints.lab", 9_000_000));
+    let pending = hints(during_outage.site(0));
+    assert!(!pending.is_empty());
+    for hint in &pending {
+        assert_eq!(during_outage.name(hint.target), "n2");
+        assert_ne!(hint.holder, hint.target);
     }
-    let told: u32 = kept.iter().map(|hint| hint.count).sum();
-    let nodes = away.snapshot().nodes;
-    let shown = nodes.iter().flat_map(|node| &node.signs).filter(|sign| sign.contains("hint"));
+    let total: u32 = pending.iter().map(|hint| hint.count).sum();
+    let nodes = during_outage.snapshot().nodes;
+    let shown = nodes.iter().flat_map(|node| &node.badges).filter(|sign| sign.contains("hint"));
     let shown: u32 = shown
         .map(|sign| sign.split(' ').next().and_then(|count| count.parse::<u32>().ok()).unwrap_or(0))
         .sum();
-    assert_eq!(told, shown);
-    assert_eq!(hints(back.site(0)), []);
-    assert_eq!(trees(back.site(0)), Some(Vec::new()));
+    assert_eq!(total, shown);
+    assert_eq!(hints(recovered.site(0)), []);
+    assert_eq!(merkle_diffs(recovered.site(0)), Some(Vec::new()));
 }
 
 #[test]
-fn a_home_that_missed_a_write_is_behind_and_a_stand_in_keeps_it() {
-    let session = at("quorum-hints.lab", 3_000_000);
-    let key = notable(session.site(0)).expect("something is written");
-    let found = copies(session.site(0), &key).expect("it is a quorum store");
-    let homes: Vec<_> = found.copies.iter().filter(|copy| copy.place.is_some()).collect();
+fn key_view_shows_stale_replica_and_hint_holder() {
+    let session = session_at("quorum-hints.lab", 3_000_000);
+    let key = most_divergent_key(session.site(0)).expect("something is written");
+    let found = key_replicas(session.site(0), &key).expect("it is a quorum store");
+    let replicas: Vec<_> =
+        found.copies.iter().filter(|copy| copy.preference_rank.is_some()).collect();
     assert_eq!(
-        homes.iter().map(|copy| copy.place).collect::<Vec<_>>(),
+        replicas.iter().map(|copy| copy.preference_rank).collect::<Vec<_>>(),
         [Some(1), Some(2), Some(3)]
     );
-    let behind: Vec<_> = homes.iter().filter(|copy| !copy.is_newest).collect();
-    assert!(behind.len() == 1 && behind[0].name == "n2" && !behind[0].is_up, "{found:?}");
-    let keeper = found.copies.iter().find(|copy| !copy.hints.is_empty()).expect("a keeper");
-    assert_eq!(keeper.hints[0].0, "n2");
-    assert!(found.said.starts_with("2 of 3 homes have everything; n2 not."), "{}", found.said);
-    assert!(found.said.contains(&format!("{} keeps it for n2.", keeper.name)), "{}", found.said);
+    let stale: Vec<_> = replicas.iter().filter(|copy| !copy.is_newest).collect();
+    assert!(stale.len() == 1 && stale[0].name == "n2" && !stale[0].is_up, "{found:?}");
+    let hint_holder = found.copies.iter().find(|copy| !copy.hints.is_empty()).expect("a keeper");
+    assert_eq!(hint_holder.hints[0].0, "n2");
+    assert!(
+        found.summary.starts_with("2 of 3 homes have everything; n2 not."),
+        "{}",
+        found.summary
+    );
+    assert!(
+        found.summary.contains(&format!("{} keeps it for n2.", hint_holder.name)),
+        "{}",
+        found.summary
+    );
     // The panel "Where does my key go?" names the same nodes in the same order.
-    let place = session.where_is(&key).into_iter().find(|fact| fact.cluster == Some(0));
-    let place = place.expect("the store has a rule");
-    let names: Vec<&str> = homes.iter().map(|copy| copy.name.as_str()).collect();
-    assert_eq!(names[0], place.owner);
-    assert_eq!(&names[1..], place.copies);
-    assert_eq!(place.place, found.position);
+    let location = session.locate_key(&key).into_iter().find(|view| view.cluster == Some(0));
+    let location = location.expect("the store has a rule");
+    let names: Vec<&str> = replicas.iter().map(|copy| copy.name.as_str()).collect();
+    assert_eq!(names[0], location.owner);
+    assert_eq!(&names[1..], location.replicas);
+    assert_eq!(location.position, found.position);
 }
 
 #[test]
-fn siblings_stand_side_by_side_until_a_writer_has_seen_both() {
-    let (beside, joined) =
-        (at("quorum-siblings.lab", 7_000_000), at("quorum-siblings.lab", 11_500_000));
-    assert_eq!(notable(beside.site(0)).as_deref(), Some("cart"));
-    let found = copies(beside.site(0), "cart").expect("it is a quorum store");
+fn siblings_are_shown_until_resolved() {
+    let (diverged, resolved) = (
+        session_at("quorum-siblings.lab", 7_000_000),
+        session_at("quorum-siblings.lab", 11_500_000),
+    );
+    assert_eq!(most_divergent_key(diverged.site(0)).as_deref(), Some("cart"));
+    let found = key_replicas(diverged.site(0), "cart").expect("it is a quorum store");
     assert!(found.copies.iter().all(|copy| copy.values.len() == 2), "{found:?}");
-    assert!(found.said.contains("2 values stand side by side"), "{}", found.said);
-    assert!(beside.snapshot().nodes[0].signs.iter().any(|sign| sign == "1 × siblings"));
-    let found = copies(joined.site(0), "cart").expect("it is a quorum store");
+    assert!(found.summary.contains("2 values stand side by side"), "{}", found.summary);
+    assert!(diverged.snapshot().nodes[0].badges.iter().any(|sign| sign == "1 × siblings"));
+    let found = key_replicas(resolved.site(0), "cart").expect("it is a quorum store");
     assert!(found.copies.iter().all(|copy| copy.values == ["milk, bread, eggs"]), "{found:?}");
-    let unknown = copies(joined.site(0), "nothing of the kind").expect("it is a quorum store");
-    assert_eq!(unknown.said, "Nobody has written this key.");
+    let unknown =
+        key_replicas(resolved.site(0), "nothing of the kind").expect("it is a quorum store");
+    assert_eq!(unknown.summary, "Nobody has written this key.");
 }
 
 #[test]
-fn trees_differ_where_a_node_lacks_something() {
-    let session = at("quorum-anti-entropy.lab", 4_001_000);
-    let differ = trees(session.site(0)).expect("it can be compared");
-    assert!(!differ.is_empty());
-    for pair in &differ {
-        assert!(pair.one == "n2" || pair.other == "n2", "{pair:?}");
-        assert!(pair.leaves.is_sorted() && pair.leaves.iter().all(|leaf| *leaf < LEAVES));
+fn merkle_diffs_identify_stale_node() {
+    let session = session_at("quorum-anti-entropy.lab", 4_001_000);
+    let diffs = merkle_diffs(session.site(0)).expect("it can be compared");
+    assert!(!diffs.is_empty());
+    for pair in &diffs {
+        assert!(pair.node == "n2" || pair.peer == "n2", "{pair:?}");
+        assert!(pair.leaves.is_sorted() && pair.leaves.iter().all(|leaf| *leaf < MERKLE_LEAVES));
     }
-    assert_eq!(trees(at("quorum-anti-entropy.lab", 8_500_000).site(0)), Some(Vec::new()));
+    assert_eq!(
+        merkle_diffs(session_at("quorum-anti-entropy.lab", 8_500_000).site(0)),
+        Some(Vec::new())
+    );
 }
 
 /// Runs a scenario and returns its failed expectations, ignoring untested invariants.
-fn broken(text: &str) -> Vec<String> {
-    let mut session = Session::open(LABS, text);
+fn violations(scenario: &str) -> Vec<String> {
+    let mut session = Session::open(LABS, scenario);
     assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
     while !session.compute(1_000) {}
     let verdicts = session.verdicts();
     assert!(!verdicts.is_empty());
-    let broken = verdicts.into_iter().filter(|verdict| {
+    let violations = verdicts.into_iter().filter(|verdict| {
         verdict.holds == Some(false) && !verdict.reason.contains("never put to the test")
     });
-    broken.map(|verdict| format!("{}: {}", verdict.text, verdict.reason)).collect()
+    violations.map(|verdict| format!("{}: {}", verdict.text, verdict.reason)).collect()
 }
 
 /// The delete's first attempt arrives after a write that began once the delete had completed.
 #[test]
-fn a_delete_that_comes_late_takes_no_later_write_along() {
-    let text = |grace: &str, late: &str| {
+fn delayed_delete_preserves_later_write() {
+    let scenario = |grace: &str, late: &str| {
         format!(
             "seed 3\nend 12s\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas{grace}\n\
              link c1 -> n1 n2 latency {late}\n\
@@ -117,52 +135,53 @@ fn a_delete_that_comes_late_takes_no_later_write_along() {
     };
     for grace in ["", ", tombstones keep 400ms"] {
         for seed in 0..8 {
-            let text = text(grace, "5s").replace("seed 3", &format!("seed {seed}"));
-            assert_eq!(broken(&text), [""; 0], "{text}");
+            let scenario = scenario(grace, "5s").replace("seed 3", &format!("seed {seed}"));
+            assert_eq!(violations(&scenario), [""; 0], "{scenario}");
         }
     }
 }
 
 #[test]
-fn a_delete_through_a_stand_in_is_refused_or_deletes() {
-    let mut text = String::from(
+fn delete_via_fallback_fails_or_takes_effect() {
+    let mut scenario = String::from(
         "seed 1\nend 14s\nnetwork latency 1ms\nquorum 6 nodes, 3 replicas, sloppy, timeout 100ms\n",
     );
     for key in ["a", "b", "c", "d", "e", "f", "g", "h"] {
-        text +=
+        scenario +=
             &format!("at 500ms c1: put {key} v\nat 2s c2: delete {key}\nat 12s c3: get {key}\n");
     }
-    text += "at 1s crash n1 n2 n3 n4\nat 4s restart n1 n2 n3 n4\n\
+    scenario += "at 1s crash n1 n2 n3 n4\nat 4s restart n1 n2 n3 n4\n\
              expect fresh\nexpect linearizable\nexpect siblings <= 1\n";
-    assert_eq!(broken(&text), [""; 0]);
+    assert_eq!(violations(&scenario), [""; 0]);
 }
 
 #[test]
-fn an_acknowledgement_teaches_a_writer_nothing_that_it_was_not_shown() {
-    let text = "seed 1\nend 6s\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas\n\
+fn ack_does_not_add_unread_values_to_context() {
+    let scenario = "seed 1\nend 6s\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas\n\
                 at 500ms c1: put cart milk\nat 1s c2: put cart eggs\nat 2s c2: put cart bread\n\
                 at 3s c3: get cart\nexpect siblings = 2\n";
-    assert_eq!(broken(text), [""; 0]);
+    assert_eq!(violations(scenario), [""; 0]);
     // A delete reads first, so it supersedes all siblings.
-    let text = text.replace("c2: put cart bread", "c2: delete cart");
-    let text = text.replace("siblings = 2", "siblings = 2\nexpect fresh\nexpect deleted-stays");
-    assert_eq!(broken(&text), [""; 0]);
+    let scenario = scenario.replace("c2: put cart bread", "c2: delete cart");
+    let scenario =
+        scenario.replace("siblings = 2", "siblings = 2\nexpect fresh\nexpect deleted-stays");
+    assert_eq!(violations(&scenario), [""; 0]);
 }
 
 #[test]
-fn an_emptied_disk_gets_tombstones_back_that_are_past_their_grace() {
-    let text = "seed 1\nend 10s\nnetwork latency 1ms\n\
+fn rebuild_includes_expired_tombstones() {
+    let scenario = "seed 1\nend 10s\nnetwork latency 1ms\n\
                 quorum 3 nodes, 3 replicas, tombstones keep 400ms\n\
                 at 500ms c1: put x old by ALL\nat 1s crash n3\nat 1500ms c1: delete x\n\
                 at 3s wipe n1\nat 3100ms restart n1\nat 3500ms cut n2 | n1 n3\n\
                 at 4s restart n3\nat 5500ms heal\nevery 100ms from 4100ms until 5s c2: get x\n\
                 expect sees-last\nexpect deleted-stays\nexpect fresh\n";
-    assert_eq!(broken(text), [""; 0]);
+    assert_eq!(violations(scenario), [""; 0]);
 }
 
 #[test]
-fn what_an_earlier_start_was_sent_does_not_fill_the_disk_of_a_later_one() {
-    let text = "seed 1\nend 10s\nnetwork latency 1ms\n\
+fn rebuild_ignores_pages_for_earlier_incarnation() {
+    let scenario = "seed 1\nend 10s\nnetwork latency 1ms\n\
                 quorum 3 nodes, 3 replicas, no hints, no anti-entropy, no read-repair\n\
                 at 500ms c1: put y zero by ALL\nat 1s wipe n1\nat 1010ms restart n1\n\
                 at 1012500us delay n2 -> n1 by 3s\nat 1500ms cut n3 | n1 n2 c1\n\
@@ -170,17 +189,17 @@ fn what_an_earlier_start_was_sent_does_not_fill_the_disk_of_a_later_one() {
                 at 3400ms cut n1 n3 c2 -> n2\nat 3500ms restart n1\n\
                 every 600ms from 4200ms until 6s c2: get x\n\
                 expect sees-last\nexpect kept\nexpect fresh\n";
-    assert_eq!(broken(text), [""; 0]);
+    assert_eq!(violations(scenario), [""; 0]);
 }
 
 #[test]
-fn a_disk_that_was_emptied_is_whole_only_once_all_has_landed() {
-    let text = |order: &str| {
+fn rebuild_completes_only_when_durable() {
+    let scenario = |commands: &str| {
         format!(
             "seed 1\nend 12s\nnetwork latency 1ms\n\
              quorum 3 nodes, 3 replicas, no hints, no anti-entropy, no read-repair\n\
              at 500ms c1: put a zero by ALL\nat 900ms cut n3 | n1 n2 c1\n\
-             at 1s c1: put x precious\nat 2s wipe n1\nat 2100ms heal\n{order}\
+             at 1s c1: put x precious\nat 2s wipe n1\nat 2100ms heal\n{commands}\
              at 3s disk n1 sync 1ms\nat 3s cut n2 | n1 n3\nat 3500ms restart n1\n\
              every 250ms from 4s until 7s c1: get x\n\
              expect sees-last\nexpect kept\nexpect fresh\n"
@@ -196,74 +215,74 @@ fn a_disk_that_was_emptied_is_whole_only_once_all_has_landed() {
         "link n3 -> n1 latency 40ms\nlink n2 -> n1 latency 20ms\nat 2500ms restart n1\n{puts}\
          at 2520ms disk n1 sync 300ms\nat 2569ms tear n1\nat 2570ms crash n1\n"
     );
-    for order in [first, last] {
+    for commands in [first, last] {
         // The seed decides which writes survive the crash.
         for seed in 1..=20 {
-            let text = text(&order).replace("seed 1\n", &format!("seed {seed}\n"));
-            assert_eq!(broken(&text), [""; 0], "{text}");
+            let scenario = scenario(&commands).replace("seed 1\n", &format!("seed {seed}\n"));
+            assert_eq!(violations(&scenario), [""; 0], "{scenario}");
         }
     }
 }
 
 #[test]
-fn a_node_that_never_held_anything_answers() {
-    let text = "seed 1\nend 12s\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas\n\
+fn empty_node_is_not_treated_as_wiped() {
+    let scenario = "seed 1\nend 12s\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas\n\
                 at 100ms crash n1 n2\nat 200ms restart n1\nat 1s c1: put x one\n\
                 every 1s from 2s until 10s c2: get x\nexpect failed = 0\nexpect sees-last\n";
-    assert_eq!(broken(text), [""; 0]);
+    assert_eq!(violations(scenario), [""; 0]);
 }
 
 #[test]
-fn a_hint_that_counts_for_a_write_of_any_has_no_end_but_its_home() {
-    let mut text = String::from(
+fn hint_for_any_write_never_expires() {
+    let mut scenario = String::from(
         "seed 1\nend 12s\nnetwork latency 1ms\nquorum 6 nodes, 3 replicas, hints keep 1s\n",
     );
     for key in ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "k", "l"] {
-        text += &format!("at 1s c1: put {key} one by ANY\nat 8s c1: get {key} by ALL\n");
+        scenario += &format!("at 1s c1: put {key} one by ANY\nat 8s c1: get {key} by ALL\n");
     }
-    text +=
+    scenario +=
         "at 900ms crash n1 n2 n3 n4 n5\nat 4s restart n1 n2 n3 n4 n5\nexpect kept\nexpect fresh\n";
-    assert_eq!(broken(&text), [""; 0]);
+    assert_eq!(violations(&scenario), [""; 0]);
 }
 
 #[test]
-fn a_write_of_any_through_no_home_brings_nothing_back() {
-    let mut text = String::from(
+fn any_write_via_non_replica_does_not_resurrect() {
+    let mut scenario = String::from(
         "seed 1\nend 12s\nnetwork latency 1ms\nclock n6 drift -50%\n\
          quorum 6 nodes, 3 replicas, lww, tombstones keep 2s, hints keep 1990ms, timeout 100ms\n\
          at 500ms cut n6 c1 | n1 n2 n3 n4 n5 c2\nat 4600ms heal\n",
     );
     for key in ["a", "b", "c", "d", "e", "f", "g", "h"] {
-        text += &format!("at 600ms c1: put {key} old by ANY\nat 1200ms c2: delete {key}\n");
-        text += &format!("at 8s c2: get {key}\n");
+        scenario += &format!("at 600ms c1: put {key} old by ANY\nat 1200ms c2: delete {key}\n");
+        scenario += &format!("at 8s c2: get {key}\n");
     }
-    text += "expect deleted-stays\nexpect collected > 0\nexpect fresh\n";
-    assert_eq!(broken(&text), [""; 0]);
+    scenario += "expect deleted-stays\nexpect collected > 0\nexpect fresh\n";
+    assert_eq!(violations(&scenario), [""; 0]);
 }
 
 #[test]
-fn tombstones_that_nobody_confirms_keep_no_others_waiting() {
-    let text = "seed 1\nend 100s\nnetwork latency 1ms\n\
+fn unconfirmed_tombstones_do_not_block_gc() {
+    let scenario = "seed 1\nend 100s\nnetwork latency 1ms\n\
                 quorum 5 nodes, 3 replicas, no hints, tombstones keep 4s\n\
                 load 300 keys \"k{n}\", values 10B\n\
                 traffic d: 500/s, 100% delete, keys uniform of 300, 4 clients\n\
                 at 4s quiet d\nat 5s crash n5\nexpect collected > 300\n";
-    assert_eq!(broken(text), [""; 0]);
+    assert_eq!(violations(scenario), [""; 0]);
 }
 
 #[test]
-fn a_node_that_is_told_to_repair_gets_what_it_missed() {
-    let text = |order: &str| {
+fn repair_command_syncs_stale_node() {
+    let scenario = |commands: &str| {
         format!(
             "seed 5\nquorum 3 nodes, 3 replicas, write 2, read 1, no hints, no read-repair, no anti-entropy\n\
-             at 100ms crash n3\nat 200ms c1: put x 1\nat 900ms restart n3\n{order}\nend 3s\n\
+             at 100ms crash n3\nat 200ms c1: put x 1\nat 900ms restart n3\n{commands}\nend 3s\n\
              expect converged"
         )
     };
-    let holds = |order: &str| {
-        let mut session = Session::open(LABS, &text(order));
-        let mild = session.diagnostics().iter().all(|one| one.mild);
-        assert!(mild, "{:?}", session.diagnostics());
+    let holds = |commands: &str| {
+        let mut session = Session::open(LABS, &scenario(commands));
+        let only_warnings = session.diagnostics().iter().all(|one| one.is_warning);
+        assert!(only_warnings, "{:?}", session.diagnostics());
         while !session.compute(10_000) {}
         session.verdicts().iter().all(|verdict| verdict.holds == Some(true))
     };

@@ -5,7 +5,7 @@ use shardlab_testkit::{assert_holds, metric, run_strict};
 
 use crate::LABS;
 
-fn holds(text: &str) -> Session {
+fn run_and_check(text: &str) -> Session {
     let session = run_strict(LABS, text);
     assert_holds(&session);
     session
@@ -14,8 +14,8 @@ fn holds(text: &str) -> Session {
 const MIX: &str = "50% get 20% put 15% cas 15% append, keys uniform of 3";
 
 #[test]
-fn what_a_minority_takes_is_answered_only_after_the_cut_is_mended() {
-    let session = holds(
+fn minority_write_completes_after_heal() {
+    let session = run_and_check(
         "seed 1\nnetwork latency 1ms..3ms\nraft 5 nodes, no check-quorum, timeout 4s, deadline 20s\n\
          at 1s transfer leader to n1\nat 1900ms c1: put x before\nat 2s cut n1 n2 | n3 n4 n5\n\
          at 2010ms c1: put x minority\nat 5s heal\nat 12s c2: get x\nend 30s\nexpect linearizable\n\
@@ -24,7 +24,7 @@ fn what_a_minority_takes_is_answered_only_after_the_cut_is_mended() {
     let answered = session
         .events(0, session.event_count())
         .into_iter()
-        .filter(|event| event.place == "c1" && event.kind == "answered")
+        .filter(|event| event.node_name == "c1" && event.kind == "answered")
         .map(|event| event.at.0)
         .collect::<Vec<_>>();
     assert_eq!(answered.len(), 2);
@@ -32,8 +32,8 @@ fn what_a_minority_takes_is_answered_only_after_the_cut_is_mended() {
 }
 
 #[test]
-fn a_restart_of_everybody_brings_every_command_back_once() {
-    holds(
+fn full_restart_applies_each_command_once() {
+    run_and_check(
         "seed 2\nnetwork latency 1ms..3ms\nraft 3 nodes\nevery 20ms from 1s until 3s c1: append x a\n\
          at 4s crash n1 n2 n3\nat 5s restart n1 n2 n3\nat 7s c2: get x\n\
          at 8s crash n1 n2 n3\nat 9s restart n1 n2 n3\nat 11s c2: get x\nend 12s\n\
@@ -42,10 +42,10 @@ fn a_restart_of_everybody_brings_every_command_back_once() {
 }
 
 #[test]
-fn a_retried_append_on_a_lossy_network_happens_once() {
+fn retried_append_applies_once_on_lossy_network() {
     let mut repeated = 0;
     for seed in 0..10 {
-        let session = holds(&format!(
+        let session = run_and_check(&format!(
             "seed {seed}\nnetwork latency 1ms..30ms, loss 15%, duplicate 10%, reorder 20%\n\
              raft 5 nodes, timeout 100ms, deadline 20s\n\
              traffic c: 60/s, 30% get 70% append, keys uniform of 1, 5 clients\n\
@@ -57,8 +57,8 @@ fn a_retried_append_on_a_lossy_network_happens_once() {
 }
 
 #[test]
-fn a_majority_goes_on_and_a_minority_does_not() {
-    let session = holds(
+fn only_majority_makes_progress() {
+    let session = run_and_check(
         "seed 3\nnetwork latency 1ms..3ms\nraft 5 nodes, timeout 30s, deadline 60s\n\
          at 1s transfer leader to n1\nat 2s cut n1 n2 c1 | n3 n4 n5 c2\nat 2s c1: put x here\n\
          every 100ms from 3s until 4s c2: put x there\nat 6s heal\nat 20s c2: get x\nend 70s\n\
@@ -67,7 +67,7 @@ fn a_majority_goes_on_and_a_minority_does_not() {
     let answers = |client: &str, from: u64, until: u64| {
         let events = session.events(0, session.event_count()).into_iter();
         events
-            .filter(|event| event.place == client && event.kind == "answered")
+            .filter(|event| event.node_name == client && event.kind == "answered")
             .filter(|event| (from..until).contains(&event.at.0))
             .count()
     };
@@ -77,19 +77,19 @@ fn a_majority_goes_on_and_a_minority_does_not() {
 }
 
 #[test]
-fn few_or_many_clients_on_every_kind_of_bad_day() {
+fn linearizable_across_client_counts_and_faults() {
     for clients in [1, 5] {
-        for mishaps in 0..8 {
-            let mut text = format!("seed {mishaps}\nraft 5 nodes");
-            for (bit, words) in [(1, "crash"), (2, "cut one-way"), (4, "lose duplicate reorder")] {
-                if mishaps & bit != 0 {
+        for fault_mask in 0..8 {
+            let mut text = format!("seed {fault_mask}\nraft 5 nodes");
+            for (bit, faults) in [(1, "crash"), (2, "cut one-way"), (4, "lose duplicate reorder")] {
+                if fault_mask & bit != 0 {
                     let every = "every 300ms..1s, lasting 200ms..1500ms, from 1s, until 8s";
-                    text = format!("{text}\nnemesis {words}, {every}");
+                    text = format!("{text}\nnemesis {faults}, {every}");
                 }
             }
             for snapshots in ["no snapshots", "snapshot every 1kB"] {
                 let text = text.replace("5 nodes", &format!("5 nodes, {snapshots}"));
-                holds(&format!(
+                run_and_check(&format!(
                     "{text}\nnetwork latency 1ms..3ms\ntraffic c: 80/s, {MIX}, {clients} clients\n\
                      end 12s\nexpect linearizable\nexpect agreement\nexpect idle < 1s\n"
                 ));
@@ -97,7 +97,7 @@ fn few_or_many_clients_on_every_kind_of_bad_day() {
         }
     }
     // High contention on seven nodes.
-    holds(&format!(
+    run_and_check(&format!(
         "seed 9\nnetwork latency 1ms..3ms\nraft 7 nodes, snapshot every 1kB\n\
          traffic c: 300/s, {MIX}, 15 clients\nnemesis crash cut lose, until 8s\nend 12s\n\
          expect linearizable\nexpect agreement\n"
@@ -105,8 +105,8 @@ fn few_or_many_clients_on_every_kind_of_bad_day() {
 }
 
 #[test]
-fn one_client_after_the_other_does_not_wait_for_a_heartbeat() {
-    let session = holds(
+fn sequential_writes_do_not_wait_for_heartbeat() {
+    let session = run_and_check(
         "seed 4\nnetwork latency 1ms..3ms\nraft 3 nodes, heartbeat 100ms, election 300ms..600ms\n\
          at 2s traffic c: 1 clients, 100% put, keys uniform of 10, closed think 1ms\nend 12s\n\
          expect agreement\nexpect p99 < 33ms\nexpect failed = 0\n",
@@ -115,8 +115,8 @@ fn one_client_after_the_other_does_not_wait_for_a_heartbeat() {
 }
 
 #[test]
-fn a_log_and_its_snapshots_stay_small() {
-    let session = holds(
+fn log_and_snapshot_sizes_are_bounded() {
+    let session = run_and_check(
         "seed 5\nnetwork latency 1ms..3ms\nraft 3 nodes, snapshot every 1kB\n\
          traffic c: 200/s, 100% put, keys uniform of 5, 5 clients\nend 20s\nexpect agreement\n\
          expect snapshots >= 100\nexpect always log <= 100\n",

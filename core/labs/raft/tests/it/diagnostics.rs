@@ -5,15 +5,17 @@ use shardlab_runtime::session::Session;
 use crate::LABS;
 
 /// Runs the scenario to completion despite errors, and returns its first diagnostic.
-fn complaint(text: &str) -> String {
+fn first_diagnostic(text: &str) -> String {
     let mut session = Session::open(LABS, text);
     while !session.compute(100_000) {}
     let first = session.diagnostics().into_iter().next();
-    first.map(|problem| format!("{}: {}", problem.line, problem.message)).unwrap_or_default()
+    first
+        .map(|diagnostic| format!("{}: {}", diagnostic.line, diagnostic.message))
+        .unwrap_or_default()
 }
 
 #[test]
-fn every_nonsense_is_told() {
+fn invalid_scenarios_are_diagnosed() {
     let cases = [
         ("raft 0 nodes", "1: A replicated store has 1 to 25 nodes"),
         ("raft 101 nodes", "1: A replicated store has 1 to 25 nodes"),
@@ -28,14 +30,14 @@ fn every_nonsense_is_told() {
         ("raft 3 nodes\nnemesis love", "2: There is no calamity \"love\""),
         ("raft 3 nodes\nnemesis crash, from 9s, until 2s", "2: It begins at 9s and ends at 2s"),
     ];
-    for (text, told) in cases {
-        let found = complaint(text);
-        assert!(found.starts_with(told), "{text:?}: {found:?}");
+    for (text, expected) in cases {
+        let found = first_diagnostic(text);
+        assert!(found.starts_with(expected), "{text:?}: {found:?}");
     }
 }
 
 #[test]
-fn the_extremes_run() {
+fn edge_case_scenarios_run() {
     for text in [
         "raft 1 nodes\nc1: put x 1\nat 5s c1: get x\nexpect linearizable\nexpect agreement",
         "raft 2 nodes\nat 1s crash n2\nat 2s c1: put x 1\nat 4s restart n2\nat 8s c1: get x\n\
@@ -45,7 +47,7 @@ fn the_extremes_run() {
         "raft 3 nodes\nat 1s members n1\nat 3s members n2\nat 5s members n3\nexpect agreement",
         "raft 3 nodes\nat 1s wipe n1\nat 2s restart n1\nat 3s corrupt n2\nat 4s restart n2",
     ] {
-        assert_eq!(complaint(text), "", "{text}");
+        assert_eq!(first_diagnostic(text), "", "{text}");
         let mut session = Session::open(LABS, text);
         while !session.compute(100_000) {}
         for verdict in session.verdicts() {
@@ -55,7 +57,7 @@ fn the_extremes_run() {
 }
 
 #[test]
-fn the_last_member_stays() {
+fn last_voter_cannot_leave() {
     let mut session = Session::open(
         LABS,
         "raft 3 nodes\nat 1s leave n1 n2 n3\nat 5s c1: put x 1\nexpect agreement",
@@ -65,8 +67,12 @@ fn the_last_member_stays() {
     session.seek(session.end());
     let voters: Vec<usize> = shardlab_lab_raft::view_model::replicas(&session)
         .iter()
-        .map(|one| one.voters.len())
+        .map(|replica| replica.voters.len())
         .collect();
     assert!(voters.contains(&1) && !voters.contains(&0), "{voters:?}");
-    assert!(shardlab_lab_raft::view_model::replicas(&session).into_iter().any(|one| one.leads()));
+    assert!(
+        shardlab_lab_raft::view_model::replicas(&session)
+            .into_iter()
+            .any(|replica| replica.is_leader())
+    );
 }

@@ -2,12 +2,12 @@
 
 mod membership;
 
-use membership::unasked;
+use membership::find_unrequested_change;
 use shardlab_testkit::{counters, run_headless, scale, sweep};
 
 use crate::LABS;
 
-const DAY: &str = "\
+const TEMPLATE: &str = "\
 network  latency 1ms..3ms
 traffic  c: 40/s, 50% get 30% put 10% cas 10% append, keys uniform of 5, 5 clients
 nemesis  MIX, every 300ms..1500ms, lasting 200ms..2s, from 1s, until 20s
@@ -20,7 +20,7 @@ expect   replicated
 expect   idle < 1s
 ";
 
-const STORES: [&str; 4] = [
+const CLUSTERS: [&str; 4] = [
     "raft 5 nodes, snapshot every 4kB",
     "raft 3 nodes, snapshot every 4kB, pieces of 200B",
     "raft 5 nodes, snapshot every 20kB, reads lease, lease 100ms",
@@ -28,29 +28,29 @@ const STORES: [&str; 4] = [
 ];
 
 /// Mostly random mixes; every fifth seed combines membership changes with leader changes.
-const MIXES: [&str; 5] = ["members join cut transfer crash", "mix", "mix", "mix", "mix"];
+const FAULT_MIXES: [&str; 5] = ["members join cut transfer crash", "mix", "mix", "mix", "mix"];
 
-fn day(seed: u64) -> String {
-    let store = STORES[(seed % STORES.len() as u64) as usize];
-    let mix = MIXES[(seed % MIXES.len() as u64) as usize];
+fn scenario(seed: u64) -> String {
+    let cluster = CLUSTERS[(seed % CLUSTERS.len() as u64) as usize];
+    let mix = FAULT_MIXES[(seed % FAULT_MIXES.len() as u64) as usize];
     // The nemesis's last membership command can be lost while there is no leader, so request the
     // initial members again after the faults end.
-    let count: usize = if store.starts_with("raft 3") { 3 } else { 5 };
+    let count: usize = if cluster.starts_with("raft 3") { 3 } else { 5 };
     let names: Vec<String> = (1..=count).map(|number| format!("n{number}")).collect();
-    let day = DAY.replace("MIX", mix);
-    format!("seed {seed}\n{store}\n{day}at 22000ms members {}\n", names.join(" "))
+    let body = TEMPLATE.replace("MIX", mix);
+    format!("seed {seed}\n{cluster}\n{body}at 22000ms members {}\n", names.join(" "))
 }
 
 #[test]
-fn whatever_the_seed_nothing_wrong_is_answered() {
+fn invariants_hold_under_random_faults() {
     let seeds = scale::seeds(12, 1..=400);
     let [elections, truncated, installed, repeated, operations] = sweep(&seeds, |seed| {
-        let session = run_headless(LABS, &day(seed));
+        let session = run_headless(LABS, &scenario(seed));
         assert_eq!(session.diagnostics(), []);
         let failed = session.verdicts().into_iter().filter(|it| it.holds != Some(true));
         let failed = failed.map(|it| format!("{}: {}", it.text, it.reason));
         let names = ["elections", "truncated", "installed", "repeated", "operations"];
-        (counters(&session, names), failed.chain(unasked(&session)).collect())
+        (counters(&session, names), failed.chain(find_unrequested_change(&session)).collect())
     });
     if !scale::is_replay() {
         let runs = seeds.len() as u64;

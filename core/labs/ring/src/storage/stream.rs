@@ -4,51 +4,51 @@ use crate::message::Batch;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Span, Time};
+use shardlab_base::{Duration, Time};
 use shardlab_storage::Item;
 
 /// A snapshot of items for one target. Later writes reach the target through ordinary replication.
 #[derive(Clone, Debug)]
 pub(super) struct Stream {
     pub(super) items: Rc<Vec<Item>>,
-    pub(super) done: usize,
-    pub(super) flying: BTreeMap<u32, Flying>,
-    pub(super) arrived_keys: u64,
-    pub(super) arrived_bytes: u64,
-    pub(super) began: Time,
+    pub(super) cursor: usize,
+    pub(super) in_flight: BTreeMap<u32, InFlightBatch>,
+    pub(super) acked_keys: u64,
+    pub(super) acked_bytes: u64,
+    pub(super) started_at: Time,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Flying {
+pub(super) struct InFlightBatch {
     pub(super) batch: Rc<Batch>,
-    pub(super) sent: Time,
-    pub(super) timeout: Span,
+    pub(super) sent_at: Time,
+    pub(super) timeout: Duration,
 }
 
 impl Stream {
-    pub(super) fn new(items: Vec<Item>, began: Time) -> Self {
+    pub(super) fn new(items: Vec<Item>, started_at: Time) -> Self {
         Self {
             items: Rc::new(items),
-            done: 0,
-            flying: BTreeMap::new(),
-            arrived_keys: 0,
-            arrived_bytes: 0,
-            began,
+            cursor: 0,
+            in_flight: BTreeMap::new(),
+            acked_keys: 0,
+            acked_bytes: 0,
+            started_at,
         }
     }
 
-    pub(super) fn left(&self) -> usize {
-        self.items.len() - self.done
+    pub(super) fn remaining(&self) -> usize {
+        self.items.len() - self.cursor
     }
 
     /// Whether every item is durable on the target.
-    pub(super) fn is_through(&self) -> bool {
-        self.left() == 0 && self.flying.is_empty()
+    pub(super) fn is_complete(&self) -> bool {
+        self.remaining() == 0 && self.in_flight.is_empty()
     }
 
-    pub(super) fn next(&mut self) -> Option<Item> {
-        let item = self.items.get(self.done)?;
-        self.done += 1;
+    pub(super) fn next_item(&mut self) -> Option<Item> {
+        let item = self.items.get(self.cursor)?;
+        self.cursor += 1;
         Some(item.clone())
     }
 }

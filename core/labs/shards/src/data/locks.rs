@@ -20,57 +20,57 @@
 #[cfg(test)]
 mod tests;
 
-use super::{Backdated, Call, ClientId, Data, Stamp};
+use super::{BackdatedVersion, ClientId, ClientRequest, MvccTimestamp, ShardData};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
-use shardlab_base::hash::Fold;
+use shardlab_base::hash::StableHasher;
 use shardlab_base::hash::tagged;
 use shardlab_storage::{Key, Value, Version};
 
-pub type PairId = (ClientId, u32);
+pub type TxnId = (ClientId, u32);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Step {
+pub enum TxnStep {
     /// Carries the primary key and the client's unresolved transactions.
-    Lock(Key, Rc<[u32]>),
-    Commit(Stamp),
+    Prewrite(Key, Rc<[u32]>),
+    Commit(MvccTimestamp),
     /// Sent by a leader about the primary, or by the client about the secondary.
-    Check,
+    CheckStatus,
     /// A leader commits the secondary at the primary's commit timestamp.
-    RollForward(Stamp),
+    RollForward(MvccTimestamp),
     /// A leader removes an uncommitted lock.
     RollBack,
 }
 
-tagged!(Step {
-    0 Lock(a, b),
+tagged!(TxnStep {
+    0 Prewrite(a, b),
     1 Commit(a),
-    2 Check,
+    2 CheckStatus,
     3 RollForward(a),
     4 RollBack,
 });
 
-impl Step {
+impl TxnStep {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        16 + if let Self::Lock(_, unsettled) = self { 4 * unsettled.len() as u64 } else { 0 }
+        16 + if let Self::Prewrite(_, unresolved) = self { 4 * unresolved.len() as u64 } else { 0 }
     }
 }
 
 /// Status of one key of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Fate {
+pub enum TxnStatus {
     /// Carries the minimum commit timestamp.
-    Locked(Stamp),
-    Committed(Stamp, Version),
+    Locked(MvccTimestamp),
+    Committed(MvccTimestamp, Version),
     RolledBack,
     /// The record was dropped: the transaction either can never commit or has written both keys.
     Forgotten,
 }
 
-tagged!(Fate {
+tagged!(TxnStatus {
     0 Locked(a),
     1 Committed(a, b),
     2 RolledBack,
@@ -78,15 +78,15 @@ tagged!(Fate {
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Lock {
-    pub pair: PairId,
+pub struct TxnLock {
+    pub txn_id: TxnId,
     pub key: Key,
     pub primary: Key,
     pub value: Value,
-    pub at: Stamp,
+    pub min_commit_ts: MvccTimestamp,
 }
 
-impl Lock {
+impl TxnLock {
     #[must_use]
     pub fn is_primary(&self) -> bool {
         self.key == self.primary
@@ -94,80 +94,84 @@ impl Lock {
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-struct Record {
+struct TxnRecord {
     op: u32,
     key: Key,
-    fate: Fate,
+    status: TxnStatus,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct Writer {
+struct ClientTxns {
     /// Latest prewritten transaction. Earlier ones cannot lock any more.
     newest: u32,
-    records: Vec<Record>,
+    records: Vec<TxnRecord>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Locks {
-    held: Vec<Rc<Lock>>,
-    writers: BTreeMap<ClientId, Writer>,
+pub(super) struct LockTable {
+    held: Vec<Rc<TxnLock>>,
+    writers: BTreeMap<ClientId, ClientTxns>,
 }
 
-impl Locks {
+impl LockTable {
     pub(super) fn bytes(&self) -> u64 {
         self.sizes().map(|(_, bytes)| bytes).sum()
     }
 
     pub(super) fn sizes(&self) -> impl Iterator<Item = (ClientId, u64)> {
-        let keys = |it: &Lock| (it.key.text().len() + it.primary.text().len()) as u64;
-        let held = self.held.iter().map(move |it| (it.pair.0, 20 + keys(it) + it.value.bytes()));
+        let keys = |it: &TxnLock| (it.key.text().len() + it.primary.text().len()) as u64;
+        let held = self.held.iter().map(move |it| (it.txn_id.0, 20 + keys(it) + it.value.bytes()));
         held.chain(self.writers.iter().map(|(id, it)| (*id, 12 + 28 * it.records.len() as u64)))
     }
 
-    pub(super) fn retain(&mut self, is_kept: &dyn Fn(ClientId) -> bool) {
-        self.held.retain(|it| is_kept(it.pair.0));
-        self.writers.retain(|client, _| is_kept(*client));
+    pub(super) fn retain(&mut self, keep: &dyn Fn(ClientId) -> bool) {
+        self.held.retain(|it| keep(it.txn_id.0));
+        self.writers.retain(|client, _| keep(*client));
     }
 
     /// Status of a key that the transaction has not locked; `None` if it may still do so.
-    fn ended(&self, (client, op): PairId, key: &Key) -> Option<Fate> {
+    fn final_status(&self, (client, op): TxnId, key: &Key) -> Option<TxnStatus> {
         let writer = self.writers.get(&client)?;
         let record = writer.records.iter().find(|it| it.op == op && it.key == *key);
-        record.map(|it| it.fate).or((op < writer.newest).then_some(Fate::Forgotten))
+        record.map(|it| it.status).or((op < writer.newest).then_some(TxnStatus::Forgotten))
     }
 }
 
-impl Data {
+impl ShardData {
     #[must_use]
-    pub fn locks(&self) -> &[Rc<Lock>] {
+    pub fn locks(&self) -> &[Rc<TxnLock>] {
         self.locks.as_ref().map_or(&[], |it| &it.held)
     }
 
     #[must_use]
-    pub fn lock(&self, key: &Key) -> Option<&Rc<Lock>> {
+    pub fn lock(&self, key: &Key) -> Option<&Rc<TxnLock>> {
         self.locks().iter().find(|it| it.key == *key)
     }
 
     #[must_use]
-    pub fn unlocked(mut self) -> Self {
+    pub fn without_locks(mut self) -> Self {
         if let Some(locks) = &mut self.locks {
             Rc::make_mut(locks).held.clear();
         }
         self
     }
 
-    fn locks_mut(&mut self) -> &mut Locks {
+    fn locks_mut(&mut self) -> &mut LockTable {
         Rc::make_mut(self.locks.get_or_insert_default())
     }
 
-    pub(super) fn take_locks(&mut self, other: Option<&Locks>, is_own: &dyn Fn(&Key) -> bool) {
+    pub(super) fn import_locks(
+        &mut self,
+        other: Option<&LockTable>,
+        in_range: &dyn Fn(&Key) -> bool,
+    ) {
         let Some(other) = other else { return };
-        let own = self.locks_mut();
-        own.held.extend(other.held.iter().filter(|it| is_own(&it.key)).cloned());
-        for (client, Writer { newest, records }) in other.writers.iter() {
-            let writer = own.writers.entry(*client).or_default();
+        let table = self.locks_mut();
+        table.held.extend(other.held.iter().filter(|it| in_range(&it.key)).cloned());
+        for (client, ClientTxns { newest, records }) in other.writers.iter() {
+            let writer = table.writers.entry(*client).or_default();
             writer.newest = writer.newest.max(*newest);
-            writer.records.extend(records.iter().filter(|it| is_own(&it.key)).cloned());
+            writer.records.extend(records.iter().filter(|it| in_range(&it.key)).cloned());
         }
     }
 
@@ -175,61 +179,71 @@ impl Data {
     ///
     /// # Errors
     /// The conflicting lock of another transaction.
-    pub fn step(&mut self, call: &Call, step: &Step) -> Result<(Fate, Option<Rc<Lock>>), Rc<Lock>> {
-        let (pair, key) = ((call.client, call.op), &call.what.key);
+    pub fn step(
+        &mut self,
+        request: &ClientRequest,
+        step: &TxnStep,
+    ) -> Result<(TxnStatus, Option<Rc<TxnLock>>), Rc<TxnLock>> {
+        let (txn_id, key) = ((request.client, request.op), &request.operation.key);
         let held = self.lock(key).cloned();
-        let own = held.clone().filter(|it| it.pair == pair);
-        let ended = |it: &Rc<Locks>| it.ended(pair, key);
-        if let Some(fate) = self.locks.as_ref().filter(|_| own.is_none()).and_then(ended) {
-            return Ok((fate, None));
+        let own_lock = held.clone().filter(|it| it.txn_id == txn_id);
+        let final_status = |it: &Rc<LockTable>| it.final_status(txn_id, key);
+        if let Some(status) =
+            self.locks.as_ref().filter(|_| own_lock.is_none()).and_then(final_status)
+        {
+            return Ok((status, None));
         }
-        let fate = match (step, &own) {
-            (Step::Lock(..) | Step::Check, Some(lock)) => return Ok((Fate::Locked(lock.at), None)),
-            (Step::Lock(primary, unsettled), None) => {
-                return held.map_or_else(|| Ok(self.set_lock(call, primary, unsettled)), Err);
+        let status = match (step, &own_lock) {
+            (TxnStep::Prewrite(..) | TxnStep::CheckStatus, Some(lock)) => {
+                return Ok((TxnStatus::Locked(lock.min_commit_ts), None));
             }
-            (Step::Commit(at) | Step::RollForward(at), Some(lock)) => {
-                let now = call.at.map(|now| now.max(*at));
+            (TxnStep::Prewrite(primary, unresolved), None) => {
+                return held.map_or_else(|| Ok(self.prewrite(request, primary, unresolved)), Err);
+            }
+            (TxnStep::Commit(at) | TxnStep::RollForward(at), Some(lock)) => {
+                let now = request.timestamp.map(|now| now.max(*at));
                 let version = self.write(key, lock.value.clone(), now).version;
                 if now.is_some() {
-                    self.backdate(&Backdated { key: key.clone(), version, at: *at });
+                    self.backdate(&BackdatedVersion { key: key.clone(), version, commit_ts: *at });
                 }
-                Fate::Committed(*at, version)
+                TxnStatus::Committed(*at, version)
             }
             // Nothing to commit without a lock. The rollback record rejects a late prewrite.
-            _ => Fate::RolledBack,
+            _ => TxnStatus::RolledBack,
         };
-        self.digest = Fold::of(&(self.digest, call));
+        self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();
-        locks.held.retain(|it| it.pair != pair || it.key != *key);
-        locks.writers.entry(call.client).or_default().records.push(Record {
-            op: call.op,
+        locks.held.retain(|it| it.txn_id != txn_id || it.key != *key);
+        locks.writers.entry(request.client).or_default().records.push(TxnRecord {
+            op: request.op,
             key: key.clone(),
-            fate,
+            status,
         });
-        Ok((fate, own))
+        Ok((status, own_lock))
     }
 
-    fn set_lock(
+    fn prewrite(
         &mut self,
-        call: &Call,
+        request: &ClientRequest,
         primary: &Key,
-        unsettled: &[u32],
-    ) -> (Fate, Option<Rc<Lock>>) {
-        let at = call.at.map_or(Stamp(0), |now| Stamp::of(Version(self.next_version(now))));
-        let lock = Rc::new(Lock {
-            pair: (call.client, call.op),
-            key: call.what.key.clone(),
-            primary: primary.clone(),
-            value: call.what.written(None).unwrap_or(Value::Gone),
-            at,
+        unresolved: &[u32],
+    ) -> (TxnStatus, Option<Rc<TxnLock>>) {
+        let at = request.timestamp.map_or(MvccTimestamp(0), |now| {
+            MvccTimestamp::from_version(Version(self.next_version(now)))
         });
-        self.digest = Fold::of(&(self.digest, call));
+        let lock = Rc::new(TxnLock {
+            txn_id: (request.client, request.op),
+            key: request.operation.key.clone(),
+            primary: primary.clone(),
+            value: request.operation.new_value(None).unwrap_or(Value::Tombstone),
+            min_commit_ts: at,
+        });
+        self.digest = StableHasher::of(&(self.digest, request));
         let locks = self.locks_mut();
         locks.held.push(lock.clone());
-        let writer = locks.writers.entry(call.client).or_default();
-        writer.newest = call.op;
-        writer.records.retain(|it| it.op >= call.op || unsettled.contains(&it.op));
-        (Fate::Locked(at), Some(lock))
+        let writer = locks.writers.entry(request.client).or_default();
+        writer.newest = request.op;
+        writer.records.retain(|it| it.op >= request.op || unresolved.contains(&it.op));
+        (TxnStatus::Locked(at), Some(lock))
     }
 }

@@ -9,77 +9,77 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Region<R, S> {
+pub struct RegionLoad<R, S> {
     pub id: R,
     /// Load on the owner, such as operations per second.
     pub load: u64,
     /// Load on every replica, including the owner.
-    pub shared: u64,
+    pub replica_load: u64,
     pub owner: S,
-    pub others: Vec<S>,
+    pub followers: Vec<S>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Step<R, S> {
+pub struct BalanceStep<R, S> {
     pub region: R,
     pub from: S,
     pub to: S,
     /// False if an existing replica becomes the owner.
-    pub moves: bool,
+    pub moves_data: bool,
 }
 
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
-pub struct Spread {
-    pub most: u64,
+pub struct LoadStats {
+    pub max: u64,
     pub mean: u64,
-    pub least: u64,
+    pub min: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Stay {
-    Even(Spread),
-    Useless(Spread),
+pub enum NoMove {
+    Balanced(LoadStats),
+    NoImprovement(LoadStats),
 }
 
-pub type Advice<R, S> = Result<(Step<R, S>, Spread), Stay>;
+pub type BalanceResult<R, S> = Result<(BalanceStep<R, S>, LoadStats), NoMove>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Rules {
+pub struct BalanceRules {
     /// Tolerated excess over the mean, in percent.
     pub threshold: u64,
     /// The target must end up more than this below the source's previous load.
-    pub least: u64,
+    pub min_gain: u64,
 }
 
 type Loads<S> = BTreeMap<S, u64>;
 
-fn spread<S: Ord>(loads: &Loads<S>) -> Spread {
+fn load_stats<S: Ord>(loads: &Loads<S>) -> LoadStats {
     let all = || loads.values().copied();
-    let (most, least) = (all().max().unwrap_or(0), all().min().unwrap_or(0));
-    Spread { most, mean: all().sum::<u64>() / (loads.len() as u64).max(1), least }
+    let (max, min) = (all().max().unwrap_or(0), all().min().unwrap_or(0));
+    LoadStats { max, mean: all().sum::<u64>() / (loads.len() as u64).max(1), min }
 }
 
 pub fn balance<R: Copy + Ord, S: Copy + Ord>(
-    regions: &[Region<R, S>],
+    regions: &[RegionLoad<R, S>],
     stores: &[S],
-    rules: &Rules,
-) -> Advice<R, S> {
+    rules: &BalanceRules,
+) -> BalanceResult<R, S> {
     balance_where(regions, stores, rules, &|_| true)
 }
 
 /// Like `balance`, with `allow_move` restricting data moves.
 pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
-    regions: &[Region<R, S>],
+    regions: &[RegionLoad<R, S>],
     stores: &[S],
-    rules: &Rules,
-    may: &dyn Fn(Step<R, S>) -> bool,
-) -> Advice<R, S> {
-    let (mut owned, mut held) = (Loads::new(), Loads::new());
+    rules: &BalanceRules,
+    allow_move: &dyn Fn(BalanceStep<R, S>) -> bool,
+) -> BalanceResult<R, S> {
+    let (mut owned, mut replicated) = (Loads::new(), Loads::new());
     for store in stores {
         owned.insert(*store, 0);
-        held.insert(*store, 0);
+        replicated.insert(*store, 0);
     }
     let add = |loads: &mut Loads<S>, store: &S, load| {
         if let Some(sum) = loads.get_mut(store) {
@@ -88,39 +88,41 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
     };
     for it in regions {
         add(&mut owned, &it.owner, it.load);
-        for store in it.others.iter().chain([&it.owner]) {
-            add(&mut held, store, it.shared);
+        for store in it.followers.iter().chain([&it.owner]) {
+            add(&mut replicated, store, it.replica_load);
         }
     }
-    let first = relieve(regions, &owned, (rules, may), true);
+    let first = shed_load(regions, &owned, (rules, allow_move), true);
     match first {
         Ok(_) => first,
         // Owner load cannot be improved, so try replica load.
-        Err(why) => relieve(regions, &held, (rules, may), false).or(Err(why)),
+        Err(reason) => shed_load(regions, &replicated, (rules, allow_move), false).or(Err(reason)),
     }
 }
 
 /// One round of MongoDB's size balancer. Pairs the fullest store with the emptiest, and so on
 /// inwards, while they differ by more than `gap` bytes, so each store has at most one migration.
 /// Returns each step with both stores' sizes.
-pub fn round<R: Copy + Ord, S: Copy + Ord>(
-    regions: &[Region<R, S>],
+pub fn size_round<R: Copy + Ord, S: Copy + Ord>(
+    regions: &[RegionLoad<R, S>],
     stores: &[S],
     gap: u64,
-) -> Vec<(Step<R, S>, [u64; 2])> {
-    let own = |store: S| regions.iter().filter(move |it| it.owner == store);
+) -> Vec<(BalanceStep<R, S>, [u64; 2])> {
+    let regions_of = |store: S| regions.iter().filter(move |it| it.owner == store);
     let mut sizes: Vec<(u64, S)> =
-        stores.iter().map(|it| (own(*it).map(|it| it.load).sum(), *it)).collect();
+        stores.iter().map(|it| (regions_of(*it).map(|it| it.load).sum(), *it)).collect();
     sizes.sort();
     let mut steps = Vec::new();
-    for (&(least, to), &(most, from)) in sizes.iter().zip(sizes.iter().rev()) {
-        if most <= least.saturating_add(gap) {
+    for (&(min, to), &(max, from)) in sizes.iter().zip(sizes.iter().rev()) {
+        if max <= min.saturating_add(gap) {
             break;
         }
-        let region =
-            own(from).filter(|it| it.load > 0 && it.load < most - least).max_by_key(|it| it.load);
+        let region = regions_of(from)
+            .filter(|it| it.load > 0 && it.load < max - min)
+            .max_by_key(|it| it.load);
         steps.extend(
-            region.map(|it| (Step { region: it.id, from, to, moves: true }, [most, least])),
+            region
+                .map(|it| (BalanceStep { region: it.id, from, to, moves_data: true }, [max, min])),
         );
     }
     steps
@@ -128,37 +130,39 @@ pub fn round<R: Copy + Ord, S: Copy + Ord>(
 
 /// Moves a region off the busiest store. If `owners` is false only followers move, which preserves
 /// the owner balance.
-fn relieve<R: Copy + Ord, S: Copy + Ord>(
-    regions: &[Region<R, S>],
+fn shed_load<R: Copy + Ord, S: Copy + Ord>(
+    regions: &[RegionLoad<R, S>],
     loads: &Loads<S>,
-    (rules, may): (&Rules, &dyn Fn(Step<R, S>) -> bool),
+    (rules, allow_move): (&BalanceRules, &dyn Fn(BalanceStep<R, S>) -> bool),
     owners: bool,
-) -> Advice<R, S> {
-    let seen = spread(loads);
-    let is_even = seen.most * 100 <= seen.mean * (100 + rules.threshold);
-    let fullest = loads.iter().find(|(_, load)| **load == seen.most);
-    let Some((from, most)) = fullest.filter(|_| !is_even) else { return Err(Stay::Even(seen)) };
+) -> BalanceResult<R, S> {
+    let stats = load_stats(loads);
+    let is_even = stats.max * 100 <= stats.mean * (100 + rules.threshold);
+    let fullest = loads.iter().find(|(_, load)| **load == stats.max);
+    let Some((from, max)) = fullest.filter(|_| !is_even) else {
+        return Err(NoMove::Balanced(stats));
+    };
     let mut best = None;
     for region in regions {
-        let (is_here, load) = match owners {
+        let (on_source, load) = match owners {
             true => (region.owner == *from, region.load),
-            false => (region.others.contains(from), region.shared),
+            false => (region.followers.contains(from), region.replica_load),
         };
-        for (to, bears) in loads.iter().filter(|_| is_here && load > 0) {
-            let is_there = *to == region.owner || region.others.contains(to);
-            let step = Step { region: region.id, from: *from, to: *to, moves: true };
-            let can = if is_there { owners } else { may(step) };
-            if !can || bears + load + rules.least >= *most {
+        for (to, target_load) in loads.iter().filter(|_| on_source && load > 0) {
+            let on_target = *to == region.owner || region.followers.contains(to);
+            let step = BalanceStep { region: region.id, from: *from, to: *to, moves_data: true };
+            let is_allowed = if on_target { owners } else { allow_move(step) };
+            if !is_allowed || target_load + load + rules.min_gain >= *max {
                 continue;
             }
             // Rank by no data movement, then by gain, then by ID for determinism.
-            let gain = u128::from(load) * u128::from(most - bears - load);
-            let rank = (!is_there, u128::MAX - gain, region.id, *to);
-            if best.is_none_or(|least| rank < least) {
+            let gain = u128::from(load) * u128::from(max - target_load - load);
+            let rank = (!on_target, u128::MAX - gain, region.id, *to);
+            if best.is_none_or(|best_rank| rank < best_rank) {
                 best = Some(rank);
             }
         }
     }
-    let (moves, _, region, to) = best.ok_or(Stay::Useless(seen))?;
-    Ok((Step { region, from: *from, to, moves }, seen))
+    let (moves_data, _, region, to) = best.ok_or(NoMove::NoImprovement(stats))?;
+    Ok((BalanceStep { region, from: *from, to, moves_data }, stats))
 }

@@ -3,57 +3,61 @@
 //! Both neighbours must be small, cold and past their cooldown, and their sum well below the split
 //! thresholds. This hysteresis prevents split-merge cycles under fluctuating load.
 
-use shardlab_base::Span;
+use shardlab_base::Duration;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Weight {
+pub struct RegionStats {
     pub bytes: u64,
     /// Recent peak operations per second.
     pub load: u64,
     /// Time since the last split or move, excluding colocation for a merge.
-    pub calm: Span,
+    pub since_change: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limits {
-    pub bytes: u64,
+pub struct RegionLimits {
+    pub split_bytes: u64,
     /// Operations per second.
-    pub load: u64,
+    pub split_load: u64,
     /// Larger regions are not merged.
-    pub small: u64,
-    pub calm: Span,
+    pub merge_bytes: u64,
+    pub cooldown: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
-pub enum Apart {
+pub enum MergeBlocker {
     Large = 0,
     Hot = 1,
-    Lately = 2,
+    Cooldown = 2,
 }
 
-impl Apart {
+impl MergeBlocker {
     #[must_use]
-    pub fn words(self) -> &'static str {
+    pub fn message(self) -> &'static str {
         match self {
             Self::Large => "they are not small",
             Self::Hot => "they are busy",
-            Self::Lately => "something was done to them lately",
+            Self::Cooldown => "something was done to them lately",
         }
     }
 }
 
-pub fn merge(one: &Weight, other: &Weight, limits: &Limits) -> Result<(), Apart> {
+pub fn check_merge(
+    left: &RegionStats,
+    right: &RegionStats,
+    limits: &RegionLimits,
+) -> Result<(), MergeBlocker> {
     // Leave half of the split threshold as headroom.
-    let fits = (one.bytes + other.bytes) * 2 <= limits.bytes;
-    if one.bytes.max(other.bytes) > limits.small || !fits {
-        return Err(Apart::Large);
+    let fits = (left.bytes + right.bytes) * 2 <= limits.split_bytes;
+    if left.bytes.max(right.bytes) > limits.merge_bytes || !fits {
+        return Err(MergeBlocker::Large);
     }
-    if (one.load + other.load) * 2 > limits.load {
-        return Err(Apart::Hot);
+    if (left.load + right.load) * 2 > limits.split_load {
+        return Err(MergeBlocker::Hot);
     }
-    if one.calm.min(other.calm) < limits.calm {
-        return Err(Apart::Lately);
+    if left.since_change.min(right.since_change) < limits.cooldown {
+        return Err(MergeBlocker::Cooldown);
     }
     Ok(())
 }

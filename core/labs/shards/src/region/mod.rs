@@ -4,13 +4,13 @@
 //! The policies are pure functions that also explain why they take no action. Leaders measure load
 //! (`load_tracker`) and the controller combines their reports (`plan`).
 
-pub mod apart;
 pub mod balance;
+pub mod load_tracker;
 pub mod merge;
+pub mod placement_driver;
 pub mod plan;
 pub mod split;
 pub mod table;
-pub mod tally;
 
 #[cfg(test)]
 mod tests;

@@ -1,22 +1,22 @@
 //! Turns load reports into one kind of change at a time: splits, else merges, else balancing. Also
 //! records why no action is taken.
 
-use super::balance::{self, Rules, Spread, Stay, balance};
-use super::merge::{Apart, Limits, Weight, merge};
-use super::split::{Nowhere, Verdict};
+use super::balance::{self, BalanceRules, LoadStats, NoMove, balance};
+use super::merge::{MergeBlocker, RegionLimits, RegionStats, check_merge};
+use super::split::{NoSplitReason, SplitDecision};
 use crate::configuration::{Configuration, ShardId};
-use crate::controller::Order;
+use crate::controller::ControllerCommand;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Serialize};
-use shardlab_base::Span;
+use shardlab_base::Duration;
 use shardlab_base::hash::tagged;
 use shardlab_raft::host::GroupId;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
-pub enum Even {
+pub enum BalanceMode {
     #[default]
     Off = 0,
     Count = 1,
@@ -24,134 +24,142 @@ pub enum Even {
     /// By bytes, as in MongoDB.
     Size = 3,
     /// Balances leaders and replicas across nodes (`placement_driver`).
-    Apart = 4,
+    GroupPerShard = 4,
 }
 
-pub const EVENS: &[(Even, &str)] = &[
-    (Even::Off, "off"),
-    (Even::Count, "count"),
-    (Even::Load, "load"),
-    (Even::Size, "size"),
-    (Even::Apart, "apart"),
+pub const BALANCE_MODES: &[(BalanceMode, &str)] = &[
+    (BalanceMode::Off, "off"),
+    (BalanceMode::Count, "count"),
+    (BalanceMode::Load, "load"),
+    (BalanceMode::Size, "size"),
+    (BalanceMode::GroupPerShard, "apart"),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Policy {
-    pub limits: Limits,
-    pub even: Even,
+pub struct PlannerPolicy {
+    pub limits: RegionLimits,
+    pub balance: BalanceMode,
 }
 
 /// Tolerated excess over the mean load, in percent.
 pub(super) const THRESHOLD: u64 = 20;
 
 /// After this long without changes, a move needs a larger gain.
-const AT_REST: Span = Span::seconds(5);
+const STABLE_AFTER: Duration = Duration::seconds(5);
 
 /// Tolerated size difference between groups, in maximum-size regions.
-const GAP: u64 = 3;
+const SIZE_GAP_REGIONS: u64 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Cause {
-    Wanted,
+pub enum SplitCause {
+    Manual,
     /// Bytes.
     Size(u64),
     /// Operations per second.
     Load(u64),
 }
 
-tagged!(Cause { 0 Wanted, 1 Size(a), 2 Load(a) });
+tagged!(SplitCause { 0 Manual, 1 Size(a), 2 Load(a) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Said {
+pub struct ShardReport {
     pub shard: ShardId,
     pub bytes: u64,
     /// Recent mean and peak operations per second; `None` until measured.
     pub load: Option<(u64, u64)>,
-    pub verdict: Verdict<Rc<str>>,
-    pub middle: Option<Rc<str>>,
+    pub load_split: SplitDecision<Rc<str>>,
+    pub size_split_key: Option<Rc<str>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Report {
+pub struct GroupReport {
     pub group: GroupId,
-    pub number: u32,
+    pub epoch: u32,
     /// No migration is in progress.
     pub is_settled: bool,
-    pub shards: Vec<Said>,
+    pub shards: Vec<ShardReport>,
 }
 
-impl Hash for Report {
+impl Hash for GroupReport {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.group, self.number, self.is_settled).hash(state);
+        (self.group, self.epoch, self.is_settled).hash(state);
         for it in &self.shards {
-            (it.shard, it.bytes, it.load, &it.middle).hash(state);
+            (it.shard, it.bytes, it.load, &it.size_split_key).hash(state);
         }
     }
 }
 
 #[derive(Clone, Debug)]
-pub struct Known {
+pub struct ShardSummary {
     pub group: GroupId,
-    pub said: Said,
-    pub weight: Weight,
+    pub report: ShardReport,
+    pub stats: RegionStats,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Opinion {
-    Uncut(ShardId, Nowhere),
-    Apart(Apart),
-    Even,
-    Useless,
+pub enum HoldReason {
+    Unsplittable(ShardId, NoSplitReason),
+    MergeBlocked(MergeBlocker),
+    Balanced,
+    NoImprovement,
     /// True if nodes are balanced; false if no move would help.
-    Machines(bool),
+    NodeBalance(bool),
     /// No node can take this group's replica.
-    Crowded(GroupId),
+    DrainBlocked(GroupId),
 }
 
-tagged!(Opinion { 0 Uncut(a, b), 1 Apart(a), 2 Even, 3 Useless, 4 Machines(a), 5 Crowded(a) });
+tagged!(HoldReason { 0 Unsplittable(a, b), 1 MergeBlocked(a), 2 Balanced, 3 NoImprovement, 4 NodeBalance(a), 5 DrainBlocked(a) });
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Plan {
-    pub orders: Vec<Order>,
+pub struct RebalancePlan {
+    pub commands: Vec<ControllerCommand>,
     /// Empty if reports are incomplete.
-    pub opinions: Vec<Opinion>,
+    pub hold_reasons: Vec<HoldReason>,
 }
 
 /// `shards` is in key order. If any are missing, only splits are planned.
 #[must_use]
-pub fn plan(last: &Configuration, known: &[Known], policy: &Policy) -> Plan {
-    let mut plan = Plan::default();
-    let is_cut = last.regions.is_some();
-    if is_cut {
-        cut(known, &policy.limits, &mut plan);
+pub fn plan(
+    config: &Configuration,
+    shards: &[ShardSummary],
+    policy: &PlannerPolicy,
+) -> RebalancePlan {
+    let mut plan = RebalancePlan::default();
+    let by_range = config.regions.is_some();
+    if by_range {
+        plan_splits(shards, &policy.limits, &mut plan);
     }
-    let is_whole = known.len() == last.shards().count();
-    if is_cut && is_whole && plan.orders.is_empty() {
-        join(last, known, &policy.limits, &mut plan);
+    let all_reported = shards.len() == config.shards().count();
+    if by_range && all_reported && plan.commands.is_empty() {
+        plan_merge(config, shards, &policy.limits, &mut plan);
     }
-    if is_whole && plan.orders.is_empty() && !matches!(policy.even, Even::Off | Even::Apart) {
-        spread(last, known, policy, &mut plan);
+    if all_reported
+        && plan.commands.is_empty()
+        && !matches!(policy.balance, BalanceMode::Off | BalanceMode::GroupPerShard)
+    {
+        plan_balance(config, shards, policy, &mut plan);
     }
-    if !is_whole || known.iter().any(|it| it.said.load.is_none()) {
-        plan.opinions.clear();
+    if !all_reported || shards.iter().any(|it| it.report.load.is_none()) {
+        plan.hold_reasons.clear();
     }
     plan
 }
 
-fn cut(known: &[Known], limits: &Limits, plan: &mut Plan) {
-    for it in known {
-        let load = it.said.load.map_or(0, |(mean, _)| mean);
-        match (&it.said.middle, &it.said.verdict) {
+fn plan_splits(shards: &[ShardSummary], limits: &RegionLimits, plan: &mut RebalancePlan) {
+    for it in shards {
+        let load = it.report.load.map_or(0, |(mean, _)| mean);
+        match (&it.report.size_split_key, &it.report.load_split) {
             (Some(key), _) => {
-                plan.orders.push(Order::Split(key.clone(), Cause::Size(it.said.bytes)));
+                plan.commands
+                    .push(ControllerCommand::Split(key.clone(), SplitCause::Size(it.report.bytes)));
             }
-            (None, Verdict::Cut(key)) if load >= limits.load => {
-                plan.orders.push(Order::Split(key.clone(), Cause::Load(load)));
+            (None, SplitDecision::SplitAt(key)) if load >= limits.split_load => {
+                plan.commands.push(ControllerCommand::Split(key.clone(), SplitCause::Load(load)));
             }
-            (None, Verdict::Nowhere(why)) => {
-                plan.opinions.push(Opinion::Uncut(it.said.shard, *why));
+            (None, SplitDecision::NoSplit(reason)) => {
+                plan.hold_reasons.push(HoldReason::Unsplittable(it.report.shard, *reason));
             }
-            (None, Verdict::Early | Verdict::Cut(_)) => {}
+            (None, SplitDecision::InsufficientData | SplitDecision::SplitAt(_)) => {}
         }
     }
 }
@@ -159,140 +167,166 @@ fn cut(known: &[Known], limits: &Limits, plan: &mut Plan) {
 /// Merges the first eligible colocated pair; otherwise moves the smaller region of an eligible
 /// pair. Moves wait for all load measurements, or a region that just arrived would be sent to its
 /// other neighbour.
-fn join(last: &Configuration, known: &[Known], limits: &Limits, plan: &mut Plan) {
+fn plan_merge(
+    config: &Configuration,
+    shards: &[ShardSummary],
+    limits: &RegionLimits,
+    plan: &mut RebalancePlan,
+) {
     // Under high load, keep regions small enough to be useful for balancing.
-    let all: u64 = known.iter().map(|it| it.weight.load).sum();
-    let share = all / (last.groups.len() as u64).max(1) / 2;
-    let load = if all < limits.load { limits.load } else { limits.load.min(share) };
-    let limits = &Limits { load, ..*limits };
-    let mut gathers = None;
-    for pair in known.windows(2) {
+    let all: u64 = shards.iter().map(|it| it.stats.load).sum();
+    let share = all / (config.groups.len() as u64).max(1) / 2;
+    let load =
+        if all < limits.split_load { limits.split_load } else { limits.split_load.min(share) };
+    let limits = &RegionLimits { split_load: load, ..*limits };
+    let mut colocation = None;
+    for pair in shards.windows(2) {
         let [one, other] = pair else { continue };
-        if one.said.load.is_none() || other.said.load.is_none() {
+        if one.report.load.is_none() || other.report.load.is_none() {
             continue;
         }
-        let (left, right) = (one.said.shard, other.said.shard);
-        match merge(&one.weight, &other.weight, limits) {
-            Err(Apart::Large) => {}
-            Err(why) if plan.opinions.contains(&Opinion::Apart(why)) => {}
-            Err(why) => plan.opinions.push(Opinion::Apart(why)),
+        let (left, right) = (one.report.shard, other.report.shard);
+        match check_merge(&one.stats, &other.stats, limits) {
+            Err(MergeBlocker::Large) => {}
+            Err(reason) if plan.hold_reasons.contains(&HoldReason::MergeBlocked(reason)) => {}
+            Err(reason) => plan.hold_reasons.push(HoldReason::MergeBlocked(reason)),
             Ok(()) if one.group == other.group => {
-                let first = last.regions.as_ref().and_then(|table| table.stretch(right));
-                plan.orders.extend(first.map(|(key, _)| Order::Merge(key.clone())));
+                let first = config.regions.as_ref().and_then(|table| table.bounds(right));
+                plan.commands.extend(first.map(|(key, _)| ControllerCommand::Merge(key.clone())));
                 return;
             }
             Ok(()) => {
-                gathers.get_or_insert(match one.weight.bytes < other.weight.bytes {
-                    true => Order::Gather(left, other.group),
-                    false => Order::Gather(right, one.group),
+                colocation.get_or_insert(match one.stats.bytes < other.stats.bytes {
+                    true => ControllerCommand::Colocate(left, other.group),
+                    false => ControllerCommand::Colocate(right, one.group),
                 });
             }
         }
     }
-    if known.iter().all(|it| it.said.load.is_some()) {
-        plan.orders.extend(gathers);
+    if shards.iter().all(|it| it.report.load.is_some()) {
+        plan.commands.extend(colocation);
     }
 }
 
-fn spread(last: &Configuration, known: &[Known], policy: &Policy, plan: &mut Plan) {
+fn plan_balance(
+    config: &Configuration,
+    shards: &[ShardSummary],
+    policy: &PlannerPolicy,
+    plan: &mut RebalancePlan,
+) {
     // An unmeasured group would look idle, and a region just colocated for a merge would be sent
     // back.
-    if known.iter().any(|it| it.said.load.is_none()) {
+    if shards.iter().any(|it| it.report.load.is_none()) {
         return;
     }
-    let regions: Vec<_> = known
+    let regions: Vec<_> = shards
         .iter()
         .map(|it| {
-            let load = match policy.even {
-                Even::Load => it.said.load.map_or(0, |(mean, _)| mean),
-                Even::Size => it.said.bytes,
-                Even::Count | Even::Off | Even::Apart => 1,
+            let load = match policy.balance {
+                BalanceMode::Load => it.report.load.map_or(0, |(mean, _)| mean),
+                BalanceMode::Size => it.report.bytes,
+                BalanceMode::Count | BalanceMode::Off | BalanceMode::GroupPerShard => 1,
             };
-            let (id, owner) = (it.said.shard, it.group);
-            balance::Region { id, load, shared: 0, owner, others: Vec::new() }
+            let (id, owner) = (it.report.shard, it.group);
+            balance::RegionLoad { id, load, replica_load: 0, owner, followers: Vec::new() }
         })
         .collect();
-    let ready = last.groups.iter().filter(|group| group.capacity > 0);
+    let ready = config.groups.iter().filter(|group| group.capacity > 0);
     let groups: Vec<GroupId> = ready.map(|group| group.id).collect();
-    if policy.even == Even::Size {
-        let steps = balance::round(&regions, &groups, GAP * policy.limits.bytes);
-        plan.opinions.extend(steps.is_empty().then_some(Opinion::Even));
-        return plan
-            .orders
-            .extend(steps.iter().map(|(step, sizes)| Order::Level(step.region, step.to, *sizes)));
+    if policy.balance == BalanceMode::Size {
+        let steps =
+            balance::size_round(&regions, &groups, SIZE_GAP_REGIONS * policy.limits.split_bytes);
+        plan.hold_reasons.extend(steps.is_empty().then_some(HoldReason::Balanced));
+        return plan.commands.extend(
+            steps
+                .iter()
+                .map(|(step, sizes)| ControllerCommand::BalanceSize(step.region, step.to, *sizes)),
+        );
     }
     let all: u64 = regions.iter().map(|it| it.load).sum();
     // Ignore sampling noise. Longer observation sees larger outliers.
     let mean = all / groups.len().max(1) as u64;
-    let is_at_rest = known.iter().all(|it| it.weight.calm > AT_REST);
-    let fluke = if is_at_rest { 3 * mean.isqrt() } else { 0 };
-    let least = if policy.even == Even::Load { (mean / 10).max(fluke) } else { 0 };
-    match balance(&regions, &groups, &Rules { threshold: THRESHOLD, least }) {
-        Ok((step, seen)) => plan.orders.push(Order::Relieve(step.region, step.to, seen)),
-        Err(Stay::Even(_)) => plan.opinions.push(Opinion::Even),
-        Err(Stay::Useless(_)) => plan.opinions.push(Opinion::Useless),
+    let is_stable = shards.iter().all(|it| it.stats.since_change > STABLE_AFTER);
+    let noise = if is_stable { 3 * mean.isqrt() } else { 0 };
+    let min_gain = if policy.balance == BalanceMode::Load { (mean / 10).max(noise) } else { 0 };
+    match balance(&regions, &groups, &BalanceRules { threshold: THRESHOLD, min_gain }) {
+        Ok((step, stats)) => {
+            plan.commands.push(ControllerCommand::BalanceLoad(step.region, step.to, stats))
+        }
+        Err(NoMove::Balanced(_)) => plan.hold_reasons.push(HoldReason::Balanced),
+        Err(NoMove::NoImprovement(_)) => plan.hold_reasons.push(HoldReason::NoImprovement),
     }
 }
 
 #[must_use]
-pub fn spread_words(seen: &Spread) -> alloc::string::String {
-    alloc::format!("the busiest group bears {}, the mean is {}", seen.most, seen.mean)
+pub fn format_load(stats: &LoadStats) -> alloc::string::String {
+    alloc::format!("the busiest group bears {}, the mean is {}", stats.max, stats.mean)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::configuration::{Group, Reason};
-    use crate::region::table::Table;
-    use shardlab_base::Span;
+    use crate::configuration::{ConfigChange, ReplicaGroup};
+    use crate::region::table::RegionTable;
+    use shardlab_base::Duration;
 
     /// Two groups and one region per owner, split at "b" and "c".
     fn store(owners: &[u32]) -> Configuration {
-        let group =
-            |id| Group { id: GroupId(id), capacity: 100, machines: Rc::default(), home: None };
+        let group = |id| ReplicaGroup {
+            id: GroupId(id),
+            capacity: 100,
+            machines: Rc::default(),
+            home: None,
+        };
         let keys = ["a", "b", "c"][..owners.len()].to_vec();
         Configuration {
-            number: 1,
-            reason: Reason::Founded,
+            epoch: 1,
+            reason: ConfigChange::Initial,
             owners: owners.iter().map(|id| Some(GroupId(*id))).collect(),
             groups: Rc::new([group(1), group(2)]),
-            regions: Some(Rc::new(Table::even(keys, owners.len()))),
-            estate: crate::estate::Estate::default(),
+            regions: Some(Rc::new(RegionTable::evenly_split(keys, owners.len()))),
+            topology: crate::topology::Topology::default(),
         }
     }
 
-    fn cold(group: u32, shard: u16, load: Option<(u64, u64)>) -> Known {
-        let (shard, verdict, middle) = (ShardId(shard), Verdict::Early, None);
-        let said = Said { shard, bytes: 10, load, verdict, middle };
-        let weight = Weight { bytes: 10, load: 0, calm: Span::seconds(9) };
-        Known { group: GroupId(group), said, weight }
+    fn cold(group: u32, shard: u16, load: Option<(u64, u64)>) -> ShardSummary {
+        let (shard, load_split, size_split_key) =
+            (ShardId(shard), SplitDecision::InsufficientData, None);
+        let report = ShardReport { shard, bytes: 10, load, load_split, size_split_key };
+        let stats = RegionStats { bytes: 10, load: 0, since_change: Duration::seconds(9) };
+        ShardSummary { group: GroupId(group), report, stats }
     }
 
-    const LIMITS: Limits = Limits { bytes: 1_000, load: 100, small: 100, calm: Span::seconds(3) };
+    const LIMITS: RegionLimits = RegionLimits {
+        split_bytes: 1_000,
+        split_load: 100,
+        merge_bytes: 100,
+        cooldown: Duration::seconds(3),
+    };
     const COUNTED: Option<(u64, u64)> = Some((0, 0));
 
     #[test]
-    fn what_has_come_to_be_joined_is_not_sent_back() {
-        let policy = Policy { limits: LIMITS, even: Even::Count };
-        let last = store(&[1, 1]);
-        let new = plan(&last, &[cold(1, 0, COUNTED), cold(1, 1, None)], &policy);
-        assert_eq!(new, Plan::default());
-        let old = plan(&last, &[cold(1, 0, COUNTED), cold(1, 1, COUNTED)], &policy);
-        assert_eq!(old.orders, [Order::Merge("b".into())]);
+    fn colocated_region_is_not_rebalanced() {
+        let policy = PlannerPolicy { limits: LIMITS, balance: BalanceMode::Count };
+        let config = store(&[1, 1]);
+        let new = plan(&config, &[cold(1, 0, COUNTED), cold(1, 1, None)], &policy);
+        assert_eq!(new, RebalancePlan::default());
+        let old = plan(&config, &[cold(1, 0, COUNTED), cold(1, 1, COUNTED)], &policy);
+        assert_eq!(old.commands, [ControllerCommand::Merge("b".into())]);
     }
 
     #[test]
-    fn a_region_does_not_go_to_and_fro_between_its_neighbours() {
-        let policy = Policy { limits: LIMITS, even: Even::Off };
-        let last = store(&[1, 2, 2]);
-        let orders = |loads: [Option<(u64, u64)>; 3]| {
-            let known = [cold(1, 0, loads[0]), cold(2, 1, loads[1]), cold(2, 2, loads[2])];
-            plan(&last, &known, &policy).orders
+    fn region_does_not_oscillate_between_neighbours() {
+        let policy = PlannerPolicy { limits: LIMITS, balance: BalanceMode::Off };
+        let config = store(&[1, 2, 2]);
+        let commands = |loads: [Option<(u64, u64)>; 3]| {
+            let shards = [cold(1, 0, loads[0]), cold(2, 1, loads[1]), cold(2, 2, loads[2])];
+            plan(&config, &shards, &policy).commands
         };
-        assert_eq!(orders([COUNTED; 3]), [Order::Merge("c".into())]);
-        assert_eq!(orders([COUNTED, COUNTED, None]), []);
-        let last = store(&[1, 2]);
-        let apart = plan(&last, &[cold(1, 0, COUNTED), cold(2, 1, COUNTED)], &policy);
-        assert_eq!(apart.orders, [Order::Gather(ShardId(1), GroupId(1))]);
+        assert_eq!(commands([COUNTED; 3]), [ControllerCommand::Merge("c".into())]);
+        assert_eq!(commands([COUNTED, COUNTED, None]), []);
+        let config = store(&[1, 2]);
+        let apart = plan(&config, &[cold(1, 0, COUNTED), cold(2, 1, COUNTED)], &policy);
+        assert_eq!(apart.commands, [ControllerCommand::Colocate(ShardId(1), GroupId(1))]);
     }
 }

@@ -5,109 +5,113 @@
 //! handoff wins, the shard returns by an ordinary migration. A source that is still serving never
 //! stops.
 
-use super::{AGAIN, Server};
-use crate::app::Command;
+use super::{RETRY_INTERVAL, Server};
+use crate::app::ShardCommand;
 use crate::configuration::ShardId;
-use crate::machine::ProcessTurn;
+use crate::machine::ProcessContext;
 use crate::message::{Message, Timer};
-use shardlab_base::{NodeId, Span};
+use shardlab_base::{Duration, NodeId};
 use shardlab_raft::host::GroupId;
 
 /// A throttled chunk carries this many milliseconds' worth of bytes.
-const STRETCH: u64 = 100;
+const THROTTLE_SLICE_MS: u64 = 100;
 
 impl Server {
-    pub(super) fn recall(
+    pub(super) fn send_abort(
         &mut self,
-        (shard, number): (ShardId, u32),
+        (shard, epoch): (ShardId, u32),
         to: GroupId,
-        turn: &mut ProcessTurn<'_>,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let before = self.recalled.get(&(shard, number)).copied();
-        if before.is_some_and(|at| turn.now.since(at) < AGAIN) {
+        let before = self.abort_sent_at.get(&(shard, epoch)).copied();
+        if before.is_some_and(|at| ctx.now.since(at) < RETRY_INTERVAL) {
             return;
         }
         if before.is_some() {
-            self.turn_to_next(to);
+            self.rotate_leader(to);
         }
-        self.recalled.insert((shard, number), turn.now);
-        if let Some(target) = self.target(to, turn.id) {
-            self.post(target, Message::Recall { group: to, shard, number }, turn);
+        self.abort_sent_at.insert((shard, epoch), ctx.now);
+        if let Some(target) = self.presumed_leader(to, ctx.id) {
+            self.send_or_loopback(target, Message::AbortMigration { group: to, shard, epoch }, ctx);
         }
     }
 
-    pub(super) fn recalls(
+    pub(super) fn on_abort(
         &mut self,
         from: NodeId,
         group: GroupId,
-        (shard, number): (ShardId, u32),
-        turn: &mut ProcessTurn<'_>,
+        (shard, epoch): (ShardId, u32),
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(member) = self.led(group) else {
-            let leader = self.leader(group, turn.id);
-            return self.post(from, Message::Elsewhere { group, leader }, turn);
+        let Some(member) = self.local_leader(group) else {
+            let leader = self.remote_leader(group, ctx.id);
+            return self.send_or_loopback(from, Message::Redirect { group, leader }, ctx);
         };
         let store = member.state().store.clone();
-        if store.has_forgone(shard, number) {
-            return self.tell_forgone((shard, number), turn);
+        if store.has_aborted(shard, epoch) {
+            return self.send_aborted((shard, epoch), ctx);
         }
         // A target that already serves finishes fetching, then migrates the shard back.
-        if !store.has_taken(shard, number) {
-            self.propose(group, Command::Forgo(shard, number), turn.now);
+        if !store.has_received(shard, epoch) {
+            self.propose(group, ShardCommand::AbortIncoming(shard, epoch), ctx.now);
         }
     }
 
-    pub(super) fn tell_forgone(&mut self, key: (ShardId, u32), turn: &mut ProcessTurn<'_>) {
-        let (shard, number) = key;
-        let before = (number as usize).checked_sub(2).and_then(|at| self.known.get(at));
+    pub(super) fn send_aborted(&mut self, key: (ShardId, u32), ctx: &mut ProcessContext<'_>) {
+        let (shard, epoch) = key;
+        let before = (epoch as usize).checked_sub(2).and_then(|at| self.configurations.get(at));
         let Some(group) = before.and_then(|it| it.owner(shard)) else { return };
-        if let Some(target) = self.target(group, turn.id) {
-            self.post(target, Message::Forgone { group, shard, number }, turn);
+        if let Some(target) = self.presumed_leader(group, ctx.id) {
+            self.send_or_loopback(target, Message::MigrationAborted { group, shard, epoch }, ctx);
         }
     }
 
-    pub(super) fn keeps(
+    pub(super) fn on_aborted(
         &mut self,
         from: NodeId,
         group: GroupId,
-        (shard, number): (ShardId, u32),
-        turn: &mut ProcessTurn<'_>,
+        (shard, epoch): (ShardId, u32),
+        ctx: &mut ProcessContext<'_>,
     ) {
-        if self.led(group).is_none() {
-            let leader = self.leader(group, turn.id);
-            return self.post(from, Message::Elsewhere { group, leader }, turn);
+        if self.local_leader(group).is_none() {
+            let leader = self.remote_leader(group, ctx.id);
+            return self.send_or_loopback(from, Message::Redirect { group, leader }, ctx);
         }
-        self.propose(group, Command::Keep(shard, number), turn.now);
+        self.propose(group, ShardCommand::AbortOutgoing(shard, epoch), ctx.now);
     }
 
     /// Drops the transfer state and releases the writes waiting on it.
-    pub(super) fn hold_copy(
+    pub(super) fn suspend_transfer(
         &mut self,
         group: GroupId,
         key: (ShardId, u32),
-        turn: &mut ProcessTurn<'_>,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        if self.copies.remove(&key).is_some() {
+        if self.transfers.remove(&key).is_some() {
             self.streams.remove(&key);
-            self.end_pause(group, key.1, turn);
+            self.end_pause(group, key.1, ctx);
         }
     }
 
     /// Size allowed for the next chunk; `None` if it must wait.
-    pub(super) fn room(&mut self, bytes: u64, turn: &mut ProcessTurn<'_>) -> Option<u64> {
-        let Some(limit) = self.pace.limit else { return Some(bytes) };
-        if turn.now < self.free_at {
-            turn.arm(Timer::Pace, self.free_at.since(turn.now));
+    pub(super) fn throttle_budget(
+        &mut self,
+        bytes: u64,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Option<u64> {
+        let Some(limit) = self.migration_control.rate_limit else { return Some(bytes) };
+        if ctx.now < self.throttled_until {
+            ctx.set_timer(Timer::Throttle, self.throttled_until.since(ctx.now));
             return None;
         }
-        Some(bytes.min((limit * STRETCH / 1_000).max(1)))
+        Some(bytes.min((limit * THROTTLE_SLICE_MS / 1_000).max(1)))
     }
 
-    pub(super) fn take_room(&mut self, bytes: u64, turn: &mut ProcessTurn<'_>) {
-        if let Some(limit) = self.pace.limit {
-            let takes = Span(bytes.saturating_mul(1_000_000) / limit.max(1));
-            self.free_at = turn.now + takes;
-            turn.arm(Timer::Pace, takes);
+    pub(super) fn consume_budget(&mut self, bytes: u64, ctx: &mut ProcessContext<'_>) {
+        if let Some(limit) = self.migration_control.rate_limit {
+            let delay = Duration(bytes.saturating_mul(1_000_000) / limit.max(1));
+            self.throttled_until = ctx.now + delay;
+            ctx.set_timer(Timer::Throttle, delay);
         }
     }
 }

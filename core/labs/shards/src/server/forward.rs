@@ -7,123 +7,176 @@
 //! A previous owner may still serve the shard of a held request, so a copy goes there too;
 //! deduplication suppresses the second execution.
 
-use super::{Server, Work};
-use crate::configuration::{CONFIGURATIONS, Configuration, Group, ShardId};
-use crate::data::Call;
-use crate::machine::ProcessTurn;
-use crate::message::{Forward, Message, Note};
-use crate::store::Phase;
-use crate::whereabouts::Whereabouts;
+use super::{Server, Task};
+use crate::configuration::{CONFIG_BATCH_SIZE, Configuration, ReplicaGroup, ShardId};
+use crate::data::ClientRequest;
+use crate::machine::ProcessContext;
+use crate::message::{ForwardedRequest, Message, ShardEvent};
+use crate::routing_hint::RoutingHint;
+use crate::store::ShardPhase;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::client::Verb;
+use shardlab_runtime::client::OpKind;
 use shardlab_storage::Key;
 
-const SEEKS: u32 = 3;
+const MAX_SEARCH_HOPS: u32 = 3;
 
 impl Server {
-    pub(super) fn not_served(&self, call: &Call, group: GroupId, shard: ShardId) -> Message {
-        let number = self.host.member(group).map_or(0, |it| it.state().store.number());
-        let holder = self.holder(group, shard, &call.what.key);
-        let whereabouts = Rc::new(Whereabouts { group, shard, holder });
-        Message::NotServed { op: call.op, number, whereabouts }
+    pub(super) fn not_served(
+        &self,
+        request: &ClientRequest,
+        group: GroupId,
+        shard: ShardId,
+    ) -> Message {
+        let epoch = self.host.member(group).map_or(0, |it| it.state().store.epoch());
+        let holder = self.likely_holder(group, shard, &request.operation.key);
+        let hint = Rc::new(RoutingHint { group, shard, holder });
+        Message::NotServed { op: request.op, epoch, hint }
     }
 
     /// The shard's likely holder and the first epoch at which it may hand off: the source if the
     /// shard is awaited, else the group it was recently sent to, else its owner.
-    fn holder(&self, group: GroupId, shard: ShardId, key: &Key) -> Option<(Group, u32)> {
+    fn likely_holder(
+        &self,
+        group: GroupId,
+        shard: ShardId,
+        key: &Key,
+    ) -> Option<(ReplicaGroup, u32)> {
         let store = &self.host.member(group)?.state().store;
-        let known = store.configuration()?;
+        let config = store.configuration()?;
         // The key's region ID may differ between epochs.
         let owner =
             |it: &Configuration| it.owner(if it.regions.is_some() { it.shard(key) } else { shard });
-        let gave = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
-        let adopted = self.known.get(..known.number as usize).unwrap_or_default();
+        let was_owner = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
+        let adopted = self.configurations.get(..config.epoch as usize).unwrap_or_default();
         let (id, until) = match store.shard(shard).map(|it| it.phase) {
-            Some(Phase::Awaited(from)) => (from, known.number),
+            Some(ShardPhase::Awaited(from)) => (from, config.epoch),
             _ => {
-                let given = adopted.windows(2).rev().take(CONFIGURATIONS).find(gave);
-                let by = given.map_or(known, |pair| &pair[1]);
-                (owner(by).filter(|owner| *owner != group)?, by.number + 1)
+                let given = adopted.windows(2).rev().take(CONFIG_BATCH_SIZE).find(was_owner);
+                let by = given.map_or(config, |pair| &pair[1]);
+                (owner(by).filter(|owner| *owner != group)?, by.epoch + 1)
             }
         };
-        let holder = self.known.iter().rev().chain([known]).find_map(|it| it.group(id))?;
+        let holder =
+            self.configurations.iter().rev().chain([config]).find_map(|it| it.group(id))?;
         Some((holder.clone(), until))
     }
 
     /// Scans are never forwarded, because the client tracks which group covers which shard.
-    pub(super) fn forwards(&self, call: &Call) -> bool {
-        self.config.manner.forwards && !matches!(call.what.verb, Verb::Scan(_))
+    pub(super) fn should_forward(&self, request: &ClientRequest) -> bool {
+        self.config.features.forwards && !matches!(request.operation.verb, OpKind::Scan(_))
     }
 
     /// Handles a request for a shard not served here. `forwarded_by` is the previous hop and its
     /// epoch.
-    pub(super) fn pass_on(
+    pub(super) fn forward_or_hold(
         &mut self,
         client: NodeId,
         (group, shard): (GroupId, ShardId),
-        call: &Rc<Call>,
-        passed: Option<(GroupId, u32)>,
-        turn: &mut ProcessTurn<'_>,
+        request: &Rc<ClientRequest>,
+        forwarded_by: Option<(GroupId, u32)>,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let known = self.led(group).and_then(|it| it.state().store.configuration().cloned());
-        let Some(known) = known else { return };
-        let number = passed.map_or(0, |(_, number)| number);
-        let to = known.owner(shard).filter(|owner| *owner != group && known.number >= number);
-        turn.note(Note::Forwarded { shard, key: call.what.key.clone(), to });
-        let (call, by) = (call.clone(), group);
-        let forward =
-            Forward { client, group, call, number: known.number, is_first: true, by, seeks: None };
+        let config =
+            self.local_leader(group).and_then(|it| it.state().store.configuration().cloned());
+        let Some(config) = config else { return };
+        let epoch = forwarded_by.map_or(0, |(_, epoch)| epoch);
+        let to = config.owner(shard).filter(|owner| *owner != group && config.epoch >= epoch);
+        ctx.trace(ShardEvent::Forwarded { shard, key: request.operation.key.clone(), to });
+        let (request, by) = (request.clone(), group);
+        let forward = ForwardedRequest {
+            client,
+            group,
+            request,
+            epoch: config.epoch,
+            may_redirect: true,
+            via: by,
+            hops_left: None,
+        };
         let Some(owner) = to else {
-            self.wait(client, (group, shard), &forward.call, number.max(known.number), turn);
-            let passer = passed.map_or(group, |(passer, _)| passer);
-            return self.seek(&forward, (shard, passer), SEEKS, turn);
+            self.block_on_shard(
+                client,
+                (group, shard),
+                &forward.request,
+                epoch.max(config.epoch),
+                ctx,
+            );
+            let sender = forwarded_by.map_or(group, |(sender, _)| sender);
+            return self.search_previous_owner(&forward, (shard, sender), MAX_SEARCH_HOPS, ctx);
         };
         // The shard may still be at an intermediate owner.
-        self.seek(&Forward { by: owner, ..forward.clone() }, (shard, owner), SEEKS, turn);
-        let Some(target) = self.target(owner, turn.id) else { return };
-        turn.send(target, Message::Forward(Box::new(Forward { group: owner, ..forward })));
+        self.search_previous_owner(
+            &ForwardedRequest { via: owner, ..forward.clone() },
+            (shard, owner),
+            MAX_SEARCH_HOPS,
+            ctx,
+        );
+        let Some(target) = self.presumed_leader(owner, ctx.id) else { return };
+        ctx.send(target, Message::Forward(Box::new(ForwardedRequest { group: owner, ..forward })));
         // Update the client's routing.
-        turn.send(client, Message::Configurations([known].into()));
+        ctx.send(client, Message::Configurations([config].into()));
     }
 
-    fn seek(
+    fn search_previous_owner(
         &self,
-        it: &Forward,
-        (shard, asked): (ShardId, GroupId),
-        seeks: u32,
-        turn: &mut ProcessTurn<'_>,
+        it: &ForwardedRequest,
+        (shard, visited): (ShardId, GroupId),
+        hops_left: u32,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let holder = self.holder(it.group, shard, &it.call.what.key).map(|(holder, _)| holder);
-        let Some(holder) = holder.filter(|holder| seeks > 0 && holder.id != asked) else { return };
-        turn.note(Note::Forwarded { shard, key: it.call.what.key.clone(), to: Some(holder.id) });
+        let holder = self
+            .likely_holder(it.group, shard, &it.request.operation.key)
+            .map(|(holder, _)| holder);
+        let Some(holder) = holder.filter(|holder| hops_left > 0 && holder.id != visited) else {
+            return;
+        };
+        ctx.trace(ShardEvent::Forwarded {
+            shard,
+            key: it.request.operation.key.clone(),
+            to: Some(holder.id),
+        });
         // The previous owner's leader is unknown, so send to all its replicas.
-        let copy = Forward { group: holder.id, is_first: false, seeks: Some(seeks), ..it.clone() };
+        let copy = ForwardedRequest {
+            group: holder.id,
+            may_redirect: false,
+            hops_left: Some(hops_left),
+            ..it.clone()
+        };
         for machine in holder.machines.iter() {
-            turn.send(*machine, Message::Forward(Box::new(copy.clone())));
+            ctx.send(*machine, Message::Forward(Box::new(copy.clone())));
         }
     }
 
-    pub(super) fn forwarded(&mut self, it: &Forward, turn: &mut ProcessTurn<'_>) {
-        let Forward { client, group, ref call, number, is_first, by, seeks } = *it;
-        let Some(member) = self.led(group) else {
-            if let Some(leader) = self.leader(group, turn.id).filter(|_| is_first) {
-                let again = Forward { is_first: false, ..it.clone() };
-                turn.send(leader, Message::Forward(Box::new(again)));
+    pub(super) fn on_forwarded(&mut self, it: &ForwardedRequest, ctx: &mut ProcessContext<'_>) {
+        let ForwardedRequest {
+            client,
+            group,
+            ref request,
+            epoch,
+            may_redirect: is_first,
+            via: by,
+            hops_left,
+        } = *it;
+        let Some(member) = self.local_leader(group) else {
+            if let Some(leader) = self.remote_leader(group, ctx.id).filter(|_| is_first) {
+                let relayed = ForwardedRequest { may_redirect: false, ..it.clone() };
+                ctx.send(leader, Message::Forward(Box::new(relayed)));
             }
             return;
         };
         let store = &member.state().store;
-        let shard = store.meant(call);
+        let shard = store.shard_for(request);
         if store.serves(shard) {
-            self.work.push_back(Work::Call(client, group, call.clone()));
-            return self.go_on(turn);
+            self.tasks.push_back(Task::Client(client, group, request.clone()));
+            return self.schedule_tasks(ctx);
         }
-        match seeks {
-            Some(seeks) => self.seek(it, (shard, by), seeks.saturating_sub(1), turn),
-            None => self.pass_on(client, (group, shard), call, Some((by, number)), turn),
+        match hops_left {
+            Some(hops_left) => {
+                self.search_previous_owner(it, (shard, by), hops_left.saturating_sub(1), ctx)
+            }
+            None => self.forward_or_hold(client, (group, shard), request, Some((by, epoch)), ctx),
         }
     }
 }

@@ -7,80 +7,101 @@
 //! **Invariant:** a deleted replica holds no entry beyond the commit index that confirmed its
 //! removal, so a late reply cannot delete a re-added member.
 
-use super::{Server, Work};
-use crate::app::Shards;
-use crate::machine::ProcessTurn;
-use crate::message::{Message, Note};
+use super::{Server, Task};
+use crate::app::ShardsApp;
+use crate::machine::ProcessContext;
+use crate::message::{Message, ShardEvent};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::machine::{Input, RequestId};
 use shardlab_raft::Index;
-use shardlab_raft::host::{GroupId, Member, Request};
+use shardlab_raft::host::{GroupId, GroupReplica, Request};
 use shardlab_raft::machine::Request as RaftRequest;
 
 /// The configured nodes, if they differ from the Raft membership.
-pub(super) fn lacking(group: GroupId, member: &Member<Shards>) -> Option<&[NodeId]> {
-    let wanted = &member.state().store.configuration()?.group(group)?.machines;
+pub(super) fn pending_membership(
+    group: GroupId,
+    member: &GroupReplica<ShardsApp>,
+) -> Option<&[NodeId]> {
+    let desired = &member.state().store.configuration()?.group(group)?.machines;
     let members = member.node().members();
-    let is_so = members.everybody().all(|it| wanted.contains(&it))
-        && wanted.iter().all(|it| members.contains(*it));
-    (!is_so).then_some(wanted)
+    let is_current = members.all_nodes().all(|it| desired.contains(&it))
+        && desired.iter().all(|it| members.contains(*it));
+    (!is_current).then_some(desired)
 }
 
 impl Server {
-    pub(super) fn is_apart(&self) -> bool {
-        self.config.manner.is_apart
+    pub(super) fn group_per_shard(&self) -> bool {
+        self.config.features.group_per_shard
     }
 
-    pub(super) fn ask_raft(&mut self, group: GroupId, request: RaftRequest<Shards>) {
-        if self.led(group).is_some() {
-            self.work.push_back(Work::Ask(Request::Group(group, request)));
+    pub(super) fn queue_raft_request(&mut self, group: GroupId, request: RaftRequest<ShardsApp>) {
+        if self.local_leader(group).is_some() {
+            self.tasks.push_back(Task::Host(Request::Group(group, request)));
         }
     }
 
-    pub(super) fn is_spare(&self, group: GroupId, own: NodeId) -> bool {
+    pub(super) fn is_obsolete(&self, group: GroupId, self_id: NodeId) -> bool {
         let machines = self.machines(group);
-        self.is_apart() && !machines.is_empty() && !machines.contains(&own)
+        self.group_per_shard() && !machines.is_empty() && !machines.contains(&self_id)
     }
 
     /// A redirect target for a group that has left this node.
-    pub(super) fn successor(&self, group: GroupId, op: u32, own: NodeId) -> Option<NodeId> {
-        let machines = self.is_spare(group, own).then(|| self.machines(group))?;
+    pub(super) fn relocated_replica(
+        &self,
+        group: GroupId,
+        op: u32,
+        self_id: NodeId,
+    ) -> Option<NodeId> {
+        let machines = self.is_obsolete(group, self_id).then(|| self.machines(group))?;
         Some(machines[op as usize % machines.len()])
     }
 
-    pub(super) fn tend_replicas(&mut self, turn: &mut ProcessTurn<'_>) {
-        if !self.is_apart() {
+    pub(super) fn reconcile_membership(&mut self, ctx: &mut ProcessContext<'_>) {
+        if !self.group_per_shard() {
             return;
         }
         let groups: Vec<GroupId> = self.host.members().map(|(group, _)| group).collect();
         for group in groups {
-            if let Some(member) = self.led(group) {
-                let wanted = lacking(group, member).filter(|_| !member.node().members().is_joint());
-                if let Some(voters) = wanted.map(<[NodeId]>::to_vec) {
-                    self.ask_raft(group, RaftRequest::Members(voters, Vec::new()));
+            if let Some(member) = self.local_leader(group) {
+                let desired = pending_membership(group, member)
+                    .filter(|_| !member.node().members().is_joint());
+                if let Some(voters) = desired.map(<[NodeId]>::to_vec) {
+                    self.queue_raft_request(group, RaftRequest::Members(voters, Vec::new()));
                 }
-            } else if self.is_spare(group, turn.id) {
-                self.machines(group).iter().for_each(|it| turn.send(*it, Message::Spare(group)));
+            } else if self.is_obsolete(group, ctx.id) {
+                self.machines(group)
+                    .iter()
+                    .for_each(|it| ctx.send(*it, Message::CheckMembership(group)));
             }
         }
     }
 
-    pub(super) fn spare(&self, from: NodeId, group: GroupId, turn: &mut ProcessTurn<'_>) {
-        let Some(node) = self.led(group).map(Member::node) else { return };
-        if !node.members().contains(from) && node.members_since() <= node.commit() {
-            turn.send(from, Message::Retire(group, node.commit()));
+    pub(super) fn on_check_membership(
+        &self,
+        from: NodeId,
+        group: GroupId,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(node) = self.local_leader(group).map(GroupReplica::node) else { return };
+        if !node.members().contains(from) && node.membership_index() <= node.commit() {
+            ctx.send(from, Message::RemoveReplica(group, node.commit()));
         }
     }
 
-    pub(super) fn retire(&mut self, group: GroupId, index: Index, turn: &mut ProcessTurn<'_>) {
+    pub(super) fn on_remove_replica(
+        &mut self,
+        group: GroupId,
+        index: Index,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let is_old =
             self.host.member(group).is_some_and(|it| it.node().log().last().index <= index);
-        if is_old && self.is_spare(group, turn.id) {
-            turn.note(Note::Retired(group));
+        if is_old && self.is_obsolete(group, ctx.id) {
+            ctx.trace(ShardEvent::ReplicaRemoved(group));
             // Destroy in this step, before the replica can receive anything else.
             let request = Request::Destroy(group);
-            self.drive(Input::Request { id: RequestId(0), request }, None, turn);
+            self.step_host(Input::Request { id: RequestId(0), request }, None, ctx);
         }
     }
 }

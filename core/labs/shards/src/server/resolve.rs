@@ -6,127 +6,149 @@
 //! In TiKV, clients and GC resolve locks; here leaders do, using ordinary requests. The TTL runs
 //! from when the leader first saw the lock, so clocks need not be synchronized.
 
-use super::{AGAIN, Server, Work};
-use crate::app::Happened;
-use crate::data::{Call, Fate, Lock, Step};
-use crate::machine::ProcessTurn;
+use super::{RETRY_INTERVAL, Server, Task};
+use crate::app::ApplyResult;
+use crate::data::{ClientRequest, TxnLock, TxnStatus, TxnStep};
+use crate::machine::ProcessContext;
 use crate::message::Message;
-use crate::store::Stepped;
+use crate::store::TxnStepResult;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Span, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::client::{Op, Outcome, Verb};
+use shardlab_runtime::client::{Op, OpKind, Outcome};
 use shardlab_storage::Key;
 
-const SOON: Span = Span::millis(50);
+const MIN_CHECK_INTERVAL: Duration = Duration::millis(50);
 
 #[derive(Clone, Debug)]
-pub(super) struct Watched {
-    lock: Rc<Lock>,
+pub(super) struct WatchedLock {
+    lock: Rc<TxnLock>,
     since: Time,
-    tried: Option<Time>,
+    last_attempt: Option<Time>,
 }
 
-fn call(lock: &Lock, key: &Key, step: Step) -> Rc<Call> {
-    let what = Op { verb: Verb::Put, ..Op::get(key.clone()) };
-    let (client, op) = lock.pair;
-    Rc::new(Call { client, op, what, region: None, at: None, step: Some(Rc::new(step)) })
+fn step_request(lock: &TxnLock, key: &Key, step: TxnStep) -> Rc<ClientRequest> {
+    let what = Op { verb: OpKind::Put, ..Op::get(key.clone()) };
+    let (client, op) = lock.txn_id;
+    Rc::new(ClientRequest {
+        client,
+        op,
+        operation: what,
+        region: None,
+        timestamp: None,
+        step: Some(Rc::new(step)),
+    })
 }
 
 impl Server {
-    fn locks(&self) -> Vec<(GroupId, Rc<Lock>)> {
+    fn locks(&self) -> Vec<(GroupId, Rc<TxnLock>)> {
         let mut all = Vec::new();
-        for (group, member) in self.host.members().filter(|(group, _)| self.led(*group).is_some()) {
+        for (group, member) in
+            self.host.members().filter(|(group, _)| self.local_leader(*group).is_some())
+        {
             all.extend(member.state().store.locks().map(|lock| (group, lock.clone())));
         }
         all
     }
 
-    pub(super) fn answer_lock(
+    pub(super) fn respond_txn(
         &mut self,
         group: GroupId,
-        open: Option<(NodeId, u32)>,
-        what: &Happened,
-        turn: &mut ProcessTurn<'_>,
+        waiter: Option<(NodeId, u32)>,
+        result: &ApplyResult,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        match (what, open) {
-            (Happened::Stepped(it), _) => {
+        match (result, waiter) {
+            (ApplyResult::TxnStep(it), _) => {
                 // Mirror the write without waiting: the transaction record travels with the
                 // handoff.
                 if let Some((item, _)) = it.written() {
                     let outcome = Outcome::Written(Rc::new(item));
-                    let done = Happened::Done { shard: it.shard, again: false, outcome };
-                    self.follow_write(group, None, &done, turn);
+                    let done =
+                        ApplyResult::Executed { shard: it.shard, is_duplicate: false, outcome };
+                    self.mirror_write(group, None, &done, ctx);
                 }
-                if let Some((client, _)) = open {
-                    turn.send(client, Message::Stepped(it.clone()));
+                if let Some((client, _)) = waiter {
+                    ctx.send(client, Message::TxnResponse(it.clone()));
                 }
             }
-            (Happened::Locked(lock), Some((client, op))) => {
-                turn.send(client, Message::Locked(op, lock.key.clone()));
-                self.resolve(group, lock, true, turn);
+            (ApplyResult::Locked(lock), Some((client, op))) => {
+                ctx.send(client, Message::Locked(op, lock.key.clone()));
+                self.resolve(group, lock, true, ctx);
             }
             _ => {}
         }
     }
 
-    pub(super) fn tend_locks(&mut self, turn: &mut ProcessTurn<'_>) {
+    pub(super) fn resolve_expired_locks(&mut self, ctx: &mut ProcessContext<'_>) {
         let locks = self.locks();
-        self.watched.retain(|it| locks.iter().any(|(_, lock)| *lock == it.lock));
+        self.watched_locks.retain(|it| locks.iter().any(|(_, lock)| *lock == it.lock));
         for (group, lock) in &locks {
-            self.resolve(*group, lock, false, turn);
+            self.resolve(*group, lock, false, ctx);
         }
     }
 
     fn resolve(
         &mut self,
         group: GroupId,
-        lock: &Rc<Lock>,
-        is_met: bool,
-        turn: &mut ProcessTurn<'_>,
+        lock: &Rc<TxnLock>,
+        on_conflict: bool,
+        ctx: &mut ProcessContext<'_>,
     ) {
-        let now = turn.now;
-        let Some(watched) = self.watched.iter_mut().find(|it| it.lock == *lock) else {
-            self.watched.push(Watched { lock: lock.clone(), since: now, tried: None });
-            return self.resolve(group, lock, is_met, turn);
+        let now = ctx.now;
+        let Some(watched) = self.watched_locks.iter_mut().find(|it| it.lock == *lock) else {
+            self.watched_locks.push(WatchedLock {
+                lock: lock.clone(),
+                since: now,
+                last_attempt: None,
+            });
+            return self.resolve(group, lock, on_conflict, ctx);
         };
-        let is_over = now.since(watched.since) >= self.config.lock_ttl;
-        let lately =
-            watched.tried.is_some_and(|at| now.since(at) < if is_met { SOON } else { AGAIN });
-        if lately || !is_over && (!is_met || lock.is_primary()) {
+        let is_expired = now.since(watched.since) >= self.config.lock_ttl;
+        let is_recent = watched.last_attempt.is_some_and(|at| {
+            now.since(at) < if on_conflict { MIN_CHECK_INTERVAL } else { RETRY_INTERVAL }
+        });
+        if is_recent || !is_expired && (!on_conflict || lock.is_primary()) {
             return;
         }
-        let is_again = watched.tried.replace(now).is_some();
+        let is_retry = watched.last_attempt.replace(now).is_some();
         if lock.is_primary() {
-            let back = call(lock, &lock.key, Step::RollBack);
-            return self.work.push_back(Work::Call(turn.id, group, back));
+            let rollback = step_request(lock, &lock.key, TxnStep::RollBack);
+            return self.tasks.push_back(Task::Client(ctx.id, group, rollback));
         }
         // The primary's leader is unknown, and any previous owner may still serve its shard.
-        let check = call(lock, &lock.primary, Step::Check);
-        let owners = self.known.iter().rev().filter_map(|it| it.owner(it.shard(&lock.primary)));
-        let mut asked = Vec::new();
-        for owner in owners.take(if is_again { usize::MAX } else { 1 }) {
-            if asked.contains(&owner) {
+        let check = step_request(lock, &lock.primary, TxnStep::CheckStatus);
+        let owners =
+            self.configurations.iter().rev().filter_map(|it| it.owner(it.shard(&lock.primary)));
+        let mut queried = Vec::new();
+        for owner in owners.take(if is_retry { usize::MAX } else { 1 }) {
+            if queried.contains(&owner) {
                 continue;
             }
-            asked.push(owner);
+            queried.push(owner);
             for machine in self.machines(owner).iter() {
-                turn.send(*machine, Message::Call(owner, check.clone()));
+                ctx.send(*machine, Message::Request(owner, check.clone()));
             }
         }
     }
 
     /// Resolves a secondary according to its primary's status.
-    pub(super) fn checked(&mut self, it: &Stepped, own: NodeId) {
-        let step = match (it.call.step.as_deref(), it.fate) {
-            (Some(Step::Check), Fate::Committed(at, _)) => Step::RollForward(at),
-            (Some(Step::Check), Fate::RolledBack | Fate::Forgotten) => Step::RollBack,
+    pub(super) fn on_txn_status(&mut self, it: &TxnStepResult, self_id: NodeId) {
+        let step = match (it.request.step.as_deref(), it.status) {
+            (Some(TxnStep::CheckStatus), TxnStatus::Committed(at, _)) => TxnStep::RollForward(at),
+            (Some(TxnStep::CheckStatus), TxnStatus::RolledBack | TxnStatus::Forgotten) => {
+                TxnStep::RollBack
+            }
             _ => return,
         };
         for (group, lock) in self.locks() {
-            if lock.pair == (it.call.client, it.call.op) && !lock.is_primary() {
-                self.work.push_back(Work::Call(own, group, call(&lock, &lock.key, step.clone())));
+            if lock.txn_id == (it.request.client, it.request.op) && !lock.is_primary() {
+                self.tasks.push_back(Task::Client(
+                    self_id,
+                    group,
+                    step_request(&lock, &lock.key, step.clone()),
+                ));
             }
         }
     }

@@ -1,43 +1,43 @@
 //! Replicated state changes for cancelled migrations.
 
-use super::{Phase, Shard, Store};
+use super::{GroupStore, LocalShard, ShardPhase};
 use crate::configuration::ShardId;
 
-impl Store {
+impl GroupStore {
     #[must_use]
-    pub fn has_forgone(&self, shard: ShardId, number: u32) -> bool {
-        self.forgone.contains_key(&(shard, number))
+    pub fn has_aborted(&self, shard: ShardId, epoch: u32) -> bool {
+        self.aborted_incoming.contains_key(&(shard, epoch))
     }
 
     #[must_use]
-    pub fn is_cancelled(&self, shard: ShardId, number: u32) -> bool {
-        self.kept.contains_key(&(shard, number)) || self.has_forgone(shard, number)
+    pub fn is_cancelled(&self, shard: ShardId, epoch: u32) -> bool {
+        self.aborted_outgoing.contains_key(&(shard, epoch)) || self.has_aborted(shard, epoch)
     }
 
     /// Returns false if the shard is already served or the migration already aborted.
-    pub fn forgo(&mut self, shard: ShardId, number: u32) -> bool {
-        let is_awaited = self.number() < number || self.number() == number && self.awaits(shard);
-        if !is_awaited || self.has_forgone(shard, number) {
+    pub fn abort_incoming(&mut self, shard: ShardId, epoch: u32) -> bool {
+        let is_awaited = self.epoch() < epoch || self.epoch() == epoch && self.awaits(shard);
+        if !is_awaited || self.has_aborted(shard, epoch) {
             return false;
         }
-        if self.number() == number {
+        if self.epoch() == epoch {
             self.shards.remove(&shard);
         }
-        self.copies.remove(&(shard, number));
-        self.forgone.insert((shard, number), ());
+        self.incoming.remove(&(shard, epoch));
+        self.aborted_incoming.insert((shard, epoch), ());
         true
     }
 
     /// Retains the shard. Returns whether serving resumes, or `None` for a duplicate.
-    pub fn keep(&mut self, shard: ShardId, number: u32) -> Option<bool> {
-        if let Some(parcel) = self.parcels.remove(&(shard, number)) {
-            let held = Shard { phase: Phase::Serving, data: parcel.data.clone() };
-            self.shards.insert(shard, held);
+    pub fn abort_outgoing(&mut self, shard: ShardId, epoch: u32) -> Option<bool> {
+        if let Some(outgoing) = self.outgoing_shards.remove(&(shard, epoch)) {
+            let local = LocalShard { phase: ShardPhase::Serving, data: outgoing.data.clone() };
+            self.shards.insert(shard, local);
             return Some(true);
         }
-        let is_news = number > self.number() && !self.kept.contains_key(&(shard, number));
-        is_news.then(|| {
-            self.kept.insert((shard, number), ());
+        let is_new = epoch > self.epoch() && !self.aborted_outgoing.contains_key(&(shard, epoch));
+        is_new.then(|| {
+            self.aborted_outgoing.insert((shard, epoch), ());
             false
         })
     }
@@ -46,10 +46,10 @@ impl Store {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bugs::Bugs;
-    use crate::configuration::{Configuration, Reason};
-    use crate::data::Data;
-    use crate::store::{Founding, Manner};
+    use crate::bugs::BugSet;
+    use crate::configuration::{ConfigChange, Configuration};
+    use crate::data::ShardData;
+    use crate::store::{GroupBootstrap, StoreFeatures};
     use alloc::rc::Rc;
     use alloc::vec::Vec;
     use shardlab_base::NodeId;
@@ -57,43 +57,46 @@ mod tests {
 
     const SHARD: ShardId = ShardId(0);
 
-    fn owned(number: u32, owner: u32) -> Rc<Configuration> {
+    fn config(epoch: u32, owner: u32) -> Rc<Configuration> {
         let owners = Rc::from([Some(GroupId(owner))]);
-        let (reason, groups) = (Reason::Founded, Rc::default());
+        let (reason, groups) = (ConfigChange::Initial, Rc::default());
         Rc::new(Configuration {
-            number,
+            epoch,
             reason,
             owners,
             groups,
             regions: None,
-            estate: crate::estate::Estate::default(),
+            topology: crate::topology::Topology::default(),
         })
     }
 
-    fn founded(group: u32) -> Store {
+    fn bootstrapped(group: u32) -> GroupStore {
         let shards = match group {
-            1 => Vec::from([(SHARD, Rc::new(Data::default()))]),
+            1 => Vec::from([(SHARD, Rc::new(ShardData::default()))]),
             _ => Vec::new(),
         };
-        let (first, teller, bugs) = (owned(1, 1), NodeId(0), Bugs::default());
-        let mut store = Store::default();
-        store.found(&Founding {
+        let (first, preload_node, bugs) = (config(1, 1), NodeId(0), BugSet::default());
+        let mut store = GroupStore::default();
+        store.init(&GroupBootstrap {
             group: GroupId(group),
-            first,
+            initial_config: first,
             shards,
-            teller,
+            preload_node,
             bugs,
-            manner: Manner::default(),
+            features: StoreFeatures::default(),
         });
         store
     }
 
     #[test]
-    fn an_old_owner_that_has_not_stopped_serves_all_the_time() {
-        let (mut old, mut new) = (founded(1), founded(2));
-        assert!(new.forgo(SHARD, 2));
-        assert_eq!((old.keep(SHARD, 2), old.keep(SHARD, 2)), (Some(false), None));
-        for next in [owned(2, 2), owned(3, 1)] {
+    fn abort_before_cutover_keeps_serving() {
+        let (mut old, mut new) = (bootstrapped(1), bootstrapped(2));
+        assert!(new.abort_incoming(SHARD, 2));
+        assert_eq!(
+            (old.abort_outgoing(SHARD, 2), old.abort_outgoing(SHARD, 2)),
+            (Some(false), None)
+        );
+        for next in [config(2, 2), config(3, 1)] {
             assert!(old.adopt(&next).is_some() && new.adopt(&next).is_some());
             assert!(old.serves(SHARD) && !new.serves(SHARD));
         }
@@ -101,14 +104,14 @@ mod tests {
     }
 
     #[test]
-    fn an_old_owner_that_has_stopped_begins_again() {
-        let (mut old, mut new) = (founded(1), founded(2));
-        assert!(old.adopt(&owned(2, 2)).is_some() && new.adopt(&owned(2, 2)).is_some());
+    fn abort_after_cutover_resumes_serving() {
+        let (mut old, mut new) = (bootstrapped(1), bootstrapped(2));
+        assert!(old.adopt(&config(2, 2)).is_some() && new.adopt(&config(2, 2)).is_some());
         assert!(!old.serves(SHARD) && new.awaits(SHARD));
-        assert!(new.forgo(SHARD, 2) && new.is_settled());
+        assert!(new.abort_incoming(SHARD, 2) && new.is_settled());
         // The source may already have adopted the configuration that returns the shard.
-        assert!(old.adopt(&owned(3, 1)).is_some() && old.awaits(SHARD));
-        assert_eq!(old.keep(SHARD, 2), Some(true));
-        assert!(old.serves(SHARD) && old.is_settled() && old.parcels().next().is_none());
+        assert!(old.adopt(&config(3, 1)).is_some() && old.awaits(SHARD));
+        assert_eq!(old.abort_outgoing(SHARD, 2), Some(true));
+        assert!(old.serves(SHARD) && old.is_settled() && old.outgoing_shards().next().is_none());
     }
 }

@@ -1,55 +1,56 @@
 //! A partial copy of a shard at the target.
 
-use crate::copy::{Mark, Piece};
-use crate::data::{Data, is_next};
+use crate::chunk::{CopyCursor, MigrationChunk};
+use crate::data::{ShardData, is_next_version};
 use alloc::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use shardlab_storage::Key;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Copy {
-    pub(super) mark: Mark,
+pub(super) struct IncomingShard {
+    pub(super) cursor: CopyCursor,
     /// Staging area until the shard is served.
-    pub(super) data: Data,
+    pub(super) data: ShardData,
     /// Keys fetched on demand, including absent ones.
     pub(super) fetched: BTreeMap<Key, ()>,
     /// Covers the in-order chunks received since serving began.
-    pub(super) came: u64,
+    pub(super) received_checksum: u64,
     /// Dual writes beyond the cursor.
-    doubled: BTreeMap<u64, ()>,
-    is_doubled: bool,
+    dual_write_versions: BTreeMap<u64, ()>,
+    has_dual_writes: bool,
 }
 
-impl Copy {
-    pub(super) fn goes_on(&self, piece: &Piece) -> bool {
-        if piece.clients.is_some() {
+impl IncomingShard {
+    pub(super) fn accepts(&self, chunk: &MigrationChunk) -> bool {
+        if chunk.clients.is_some() {
             // Dual writes may have advanced the cursor's versions.
-            return (self.mark.round, self.mark.client) == (piece.after.round, piece.after.client);
+            return (self.cursor.round, self.cursor.next_client)
+                == (chunk.start.round, chunk.start.next_client);
         }
-        self.mark == piece.after || self.is_doubled && self.mark.is_within(piece)
+        self.cursor == chunk.start || self.has_dual_writes && self.cursor.is_within(chunk)
     }
 
     /// Dual writes may arrive in any order.
-    pub(super) fn double(&mut self, piece: &Piece, keeps: bool) {
-        self.data.merge(&piece.items, &piece.backdated, keeps);
-        self.is_doubled = true;
-        for item in piece.items.iter() {
-            self.doubled.insert(item.version.0, ());
+    pub(super) fn apply_dual_write(&mut self, chunk: &MigrationChunk, keep_versions: bool) {
+        self.data.ingest(&chunk.items, &chunk.backdated, keep_versions);
+        self.has_dual_writes = true;
+        for item in chunk.items.iter() {
+            self.dual_write_versions.insert(item.version.0, ());
         }
-        self.join();
+        self.advance_cursor();
     }
 
     /// Advances over contiguous dual writes.
-    pub(super) fn join(&mut self) {
-        if self.mark.round == 0 || self.mark.cursor.is_some() || !self.is_doubled {
+    pub(super) fn advance_cursor(&mut self) {
+        if self.cursor.round == 0 || self.cursor.last_key.is_some() || !self.has_dual_writes {
             return;
         }
-        for version in self.doubled.keys() {
-            if is_next(self.mark.from, *version) {
-                (self.mark.upto, self.mark.from) = (*version, version + 1);
+        for version in self.dual_write_versions.keys() {
+            if is_next_version(self.cursor.from_version, *version) {
+                (self.cursor.upto_version, self.cursor.from_version) = (*version, version + 1);
             }
         }
-        let from = self.mark.from;
-        self.doubled.retain(|version, ()| *version > from);
+        let from = self.cursor.from_version;
+        self.dual_write_versions.retain(|version, ()| *version > from);
     }
 }

@@ -1,28 +1,28 @@
 //! Scans cover one region or, under hash sharding, all of the group's complete shards. They are
 //! read-only and not deduplicated.
 
-use super::{Phase, Store};
+use super::{GroupStore, ShardPhase};
 use crate::configuration::ShardId;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_runtime::client::{Outcome, Rows, scan};
+use shardlab_runtime::client::{Outcome, ScanRows, scan};
 use shardlab_storage::Key;
 
-impl Store {
+impl GroupStore {
     /// `None` for the last region and under hash sharding.
-    pub(super) fn key_behind(&self, shard: ShardId) -> Option<Key> {
+    pub(super) fn end_key(&self, shard: ShardId) -> Option<Key> {
         let regions = self.configuration()?.regions.as_ref()?;
-        regions.stretch(shard)?.1.map(|first| Key::new(first))
+        regions.bounds(shard)?.1.map(|first| Key::new(first))
     }
 
     /// Returns `None` unless `shard` is complete here.
     pub(super) fn scan(&mut self, shard: ShardId, from: &Key, count: u16) -> Option<Outcome> {
         let regions = self.configuration()?.regions.as_ref();
-        let next = self.key_behind(shard);
-        let whole = self
+        let next = self.end_key(shard);
+        let complete = self
             .shards()
-            .filter(|(id, it)| self.serves(*id) && !matches!(it.phase, Phase::Fetching(_)));
-        let parts = whole.filter(|(id, _)| regions.is_none() || *id == shard);
+            .filter(|(id, it)| self.serves(*id) && !matches!(it.phase, ShardPhase::Fetching(_)));
+        let parts = complete.filter(|(id, _)| regions.is_none() || *id == shard);
         let parts: Vec<ShardId> = parts.map(|(id, _)| id).collect();
         if !parts.contains(&shard) {
             return None;
@@ -33,6 +33,6 @@ impl Store {
             scan::merge(&mut items, &data.scan(from, count), count);
         }
         let parts = parts.iter().map(|part| part.0.into()).collect();
-        Some(Outcome::Rows(Rows::new(from, items, next, parts)))
+        Some(Outcome::Rows(ScanRows::new(from, items, next, parts)))
     }
 }

@@ -1,127 +1,148 @@
 //! The target must end up with exactly the source's data.
 
 use super::*;
-use crate::configuration::Reason;
-use crate::data::Step;
-use crate::way::{Source, WAYS, Way};
+use crate::configuration::ConfigChange;
+use crate::data::TxnStep;
+use crate::strategy::{CopySource, MigrationStrategy, STRATEGIES};
 use shardlab_base::Rng;
 use shardlab_runtime::client::Op;
 use shardlab_storage::{Item, Value, Version};
 
 const SHARD: ShardId = ShardId(0);
 
-fn awaiting() -> Store {
+fn awaiting_target() -> GroupStore {
     let configuration = |number, owner| {
         let (owners, groups) = (Rc::from([Some(GroupId(owner))]), Rc::default());
         Rc::new(Configuration {
-            number,
-            reason: Reason::Founded,
+            epoch: number,
+            reason: ConfigChange::Initial,
             owners,
             groups,
             regions: None,
-            estate: crate::estate::Estate::default(),
+            topology: crate::topology::Topology::default(),
         })
     };
-    let (first, shards, bugs) = (configuration(1, 1), Vec::new(), Bugs::default());
-    let mut store = Store::default();
-    store.found(&Founding {
+    let (first, shards, bugs) = (configuration(1, 1), Vec::new(), BugSet::default());
+    let mut store = GroupStore::default();
+    store.init(&GroupBootstrap {
         group: GroupId(2),
-        first,
+        initial_config: first,
         shards,
-        teller: NodeId(0),
+        preload_node: NodeId(0),
         bugs,
-        manner: Manner::default(),
+        features: StoreFeatures::default(),
     });
     store.adopt(&configuration(2, 2));
     store
 }
 
-fn loaded() -> Data {
+fn loaded() -> ShardData {
     let item = |at: u64| Item {
         key: Key::new(&alloc::format!("k{at}")),
         version: Version(at),
         value: Value::Text("v".into()),
     };
-    Data::loaded((1..=30).map(item).collect::<Vec<_>>().iter())
+    ShardData::from_items((1..=30).map(item).collect::<Vec<_>>().iter())
 }
 
-fn next(store: &Store, data: &Data, way: Way, room: u64) -> Piece {
-    let (after, source) = (store.mark(SHARD, 2), Source { data, stream: None, doubled: None });
-    let load = way.migration().next(source, &after, true, room).expect("it goes on");
-    let piece = Piece {
+fn next_chunk(
+    store: &GroupStore,
+    data: &ShardData,
+    strategy: MigrationStrategy,
+    max_bytes: u64,
+) -> MigrationChunk {
+    let (after, source) =
+        (store.copy_cursor(SHARD, 2), CopySource { data, stream: None, first_dual_write: None });
+    let batch =
+        strategy.protocol().next_batch(source, &after, true, max_bytes).expect("it goes on");
+    let chunk = MigrationChunk {
         shard: SHARD,
-        number: 2,
+        epoch: 2,
         from: GroupId(1),
         to: GroupId(2),
-        after,
-        upto: load.upto,
-        items: load.items.into(),
+        start: after,
+        end: batch.end,
+        items: batch.items.into(),
         backdated: Vec::new(),
         clients: None,
-        ending: load.ending,
-        whole: load.whole,
-        wanted: None,
-        keys: data.keys(),
-        doubled: false,
-        sum: load.whole.then(|| checksum(data.items())),
+        handoff: batch.handoff,
+        is_final: batch.is_final,
+        requested_key: None,
+        total_keys: data.key_count(),
+        is_dual_write: false,
+        checksum: batch.is_final.then(|| checksum(data.items())),
     };
-    piece.within(room)
+    chunk.limit_clients(max_bytes)
 }
 
 #[test]
-fn many_clients_come_in_small_pieces_and_each_once_whatever_comes_again() {
+fn client_state_is_chunked_idempotently() {
     let mut data = loaded();
     for client in 0..90 {
         let key = Key::new(&alloc::format!("of{client}"));
-        let lock = Step::Lock(key.clone(), Rc::default());
+        let lock = TxnStep::Prewrite(key.clone(), Rc::default());
         let what =
-            Op { verb: Verb::Put, key, value: Some(Value::Text("v".into())), expected: None };
-        let call = Call { client, op: 1, what, region: None, at: None, step: None };
+            Op { verb: OpKind::Put, key, value: Some(Value::Text("v".into())), expected: None };
+        let call = ClientRequest {
+            client,
+            op: 1,
+            operation: what,
+            region: None,
+            timestamp: None,
+            step: None,
+        };
         match client % 3 {
             0 => drop(data.apply(&call)),
             1 => drop(data.step(&call, &lock)),
-            _ => drop(data.step(&call, &Step::RollBack)),
+            _ => drop(data.step(&call, &TxnStep::RollBack)),
         }
     }
-    for (seed, (way, ..)) in (0..100).zip(WAYS.iter().cycle()) {
-        let (mut store, mut sent, mut rng) = (awaiting(), Vec::new(), Rng::derive(seed, 1));
-        if *way == Way::DualWrite {
-            store.install(&Rc::new(Piece { doubled: true, ..next(&store, &data, *way, 1) }));
-            store.install(&Rc::new(Piece {
-                ending: None,
+    for (seed, (strategy, ..)) in (0..100).zip(STRATEGIES.iter().cycle()) {
+        let (mut store, mut sent, mut rng) = (awaiting_target(), Vec::new(), Rng::derive(seed, 1));
+        if *strategy == MigrationStrategy::DualWrite {
+            store.install(&Rc::new(MigrationChunk {
+                is_dual_write: true,
+                ..next_chunk(&store, &data, *strategy, 1)
+            }));
+            store.install(&Rc::new(MigrationChunk {
+                handoff: None,
                 clients: None,
-                ..next(&store, &data, *way, u64::MAX)
+                ..next_chunk(&store, &data, *strategy, u64::MAX)
             }));
         }
-        while !store.has_taken(SHARD, 2) {
-            let room = rng.between(50, 400);
-            let piece = next(&store, &data, *way, room);
-            assert!(piece.bytes() <= 24 + 2 * room && sent.len() < 500, "{way:?}");
-            sent.push(Rc::new(piece));
+        while !store.has_received(SHARD, 2) {
+            let max_bytes = rng.between(50, 400);
+            let chunk = next_chunk(&store, &data, *strategy, max_bytes);
+            assert!(chunk.bytes() <= 24 + 2 * max_bytes && sent.len() < 500, "{strategy:?}");
+            sent.push(Rc::new(chunk));
             for at in [rng.below(sent.len() as u64) as usize, sent.len() - 1, sent.len() - 1] {
                 store.install(&sent[at]);
             }
         }
-        let held = &store.shard(SHARD).expect("it is there").data;
-        assert_eq!((held.ending(), held.keys()), (data.ending(), 60), "{way:?}");
+        let received = &store.shard(SHARD).expect("it is there").data;
+        assert_eq!(
+            (received.handoff(), received.key_count()),
+            (data.handoff(), 60),
+            "{strategy:?}"
+        );
     }
 }
 
 #[test]
-fn a_copy_that_lacks_a_key_is_made_again() {
+fn checksum_mismatch_restarts_copy() {
     let data = loaded();
-    for way in [Way::StopCopy, Way::OnDemand] {
-        let (mut store, mut is_lost, mut differed) = (awaiting(), false, 0);
-        while !store.has_taken(SHARD, 2) {
-            let mut piece = next(&store, &data, way, 100);
-            if let Some((_, others)) = piece.items.split_last().filter(|_| !is_lost) {
-                (piece.items, is_lost) = (others.into(), true);
+    for strategy in [MigrationStrategy::StopCopy, MigrationStrategy::OnDemand] {
+        let (mut store, mut is_lost, mut mismatches) = (awaiting_target(), false, 0);
+        while !store.has_received(SHARD, 2) {
+            let mut chunk = next_chunk(&store, &data, strategy, 100);
+            if let Some((_, others)) = chunk.items.split_last().filter(|_| !is_lost) {
+                (chunk.items, is_lost) = (others.into(), true);
             }
-            let taken = store.install(&Rc::new(piece)).expect("it fits");
-            differed += u32::from(matches!(taken, Taken::Differs));
-            assert!(differed < 2, "{way:?} never arrives");
+            let result = store.install(&Rc::new(chunk)).expect("it fits");
+            mismatches += u32::from(matches!(result, InstallResult::ChecksumMismatch));
+            assert!(mismatches < 2, "{strategy:?} never arrives");
         }
-        let held = &store.shard(SHARD).expect("it is there").data;
-        assert_eq!((differed, held.keys()), (1, 30), "{way:?}");
+        let received = &store.shard(SHARD).expect("it is there").data;
+        assert_eq!((mismatches, received.key_count()), (1, 30), "{strategy:?}");
     }
 }

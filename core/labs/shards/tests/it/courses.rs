@@ -20,17 +20,17 @@ const RELIABLE: &str = "network latency 1ms..3ms\n";
 const UNRELIABLE: &str = "network latency 1ms..27ms, loss 10%\n";
 /// The unreliable network of DSLabs.
 const LOSSY: &str = "network latency 1ms..3ms, loss 20%\n";
-const LAWS: &str = "expect linearizable\nexpect durable\nexpect one-owner\nexpect settled\n";
+const INVARIANTS: &str = "expect linearizable\nexpect durable\nexpect one-owner\nexpect settled\n";
 const MIX: &str = "40% get 20% put 20% cas 20% append";
 
 /// Asserts all expectations, allowing unexercised migration invariants.
-fn played(text: &str) -> Session {
-    let session = run(LABS, text);
+fn run_checked(scenario: &str) -> Session {
+    let session = run(LABS, scenario);
     for verdict in session.verdicts() {
         let is_idle = verdict.is_untested() && ["one-owner", "settled"].contains(&&*verdict.text);
         assert!(
             verdict.holds == Some(true) || is_idle,
-            "{text}\n{}: {}",
+            "{scenario}\n{}: {}",
             verdict.text,
             verdict.reason
         );
@@ -39,22 +39,22 @@ fn played(text: &str) -> Session {
 }
 
 /// Runs 12 shards and 60 keys, starting with one group and nodes for `groups`.
-fn store(network: &str, groups: u32, clients: u32, seconds: u32, story: &str) -> Session {
+fn run_store(network: &str, groups: u32, clients: u32, seconds: u32, script: &str) -> Session {
     let (machines, rate) = (3 * groups, clients * if network == RELIABLE { 30 } else { 3 });
-    played(&format!(
+    run_checked(&format!(
         "{network}shards {machines} machines, 1 group, 12 shards, timeout 200ms, deadline 20s\nload 60 keys \"user:{{n}}\"\n\
-        traffic c: {rate}/s, {MIX}, keys uniform of 60, {clients} clients\n{story}\nat {seconds}s quiet c\nend {}s\n\
-        {LAWS}expect failed = 0\n",
+        traffic c: {rate}/s, {MIX}, keys uniform of 60, {clients} clients\n{script}\nat {seconds}s quiet c\nend {}s\n\
+        {INVARIANTS}expect failed = 0\n",
         seconds + 1
     ))
 }
 
 /// A group's dedicated nodes. The controllers follow the last group.
-fn of(group: u32) -> String {
+fn nodes_of(group: u32) -> String {
     format!("n{} n{} n{}", 3 * group - 2, 3 * group - 1, 3 * group)
 }
 
-fn at(session: &mut Session, millis: u64, name: &str) -> i64 {
+fn metric_at(session: &mut Session, millis: u64, name: &str) -> i64 {
     session.seek(Time(millis * 1_000));
     while !session.compute(1_000_000) {}
     let found = session.metrics().into_iter().find(|it| it.name == name);
@@ -72,7 +72,7 @@ fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)>
             .map(|group| it.owners.iter().filter(|it| **it == Some(group.id)).count())
             .collect()
     };
-    view.counts()
+    view.lab_metrics()
         .expect("it is measured")
         .configurations
         .iter()
@@ -80,34 +80,38 @@ fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)>
         .collect()
 }
 
-fn last(session: &mut Session) -> Vec<usize> {
+fn final_shares(session: &mut Session) -> Vec<usize> {
     configurations(session).pop().expect("there is one").0
 }
 
-fn each(order: &str, groups: std::ops::RangeInclusive<u32>, (from, step): (u32, u32)) -> String {
+fn staggered(
+    command: &str,
+    groups: std::ops::RangeInclusive<u32>,
+    (from, step): (u32, u32),
+) -> String {
     (0..)
         .zip(groups)
-        .map(|(turn, group)| format!("at {}ms {order} g{group}\n", from + turn * step))
+        .map(|(round, group)| format!("at {}ms {command} g{group}\n", from + round * step))
         .collect()
 }
 
 /// Reads every key while `group` is down. Returns the success and failure counts.
-fn read_without(group: u32, shards: u32, story: &str) -> (Session, [i64; 2]) {
+fn read_without(group: u32, shards: u32, script: &str) -> (Session, [i64; 2]) {
     let reads: String = (0..60).map(|key| format!("at 4s c{key}: get user:{key}\n")).collect();
-    let mut session = played(&format!(
-        "{RELIABLE}shards 6 machines, 1 group, {shards} shards, deadline 1s\nload 60 keys \"user:{{n}}\"\n{story}\n\
+    let mut session = run_checked(&format!(
+        "{RELIABLE}shards 6 machines, 1 group, {shards} shards, deadline 1s\nload 60 keys \"user:{{n}}\"\n{script}\n\
         at 3500ms crash {}\n{reads}end 6s\nexpect linearizable\nexpect one-owner\n",
-        of(group)
+        nodes_of(group)
     ));
-    let [all, failed] = ["operations", "failed"].map(|name| at(&mut session, 6_000, name));
+    let [all, failed] = ["operations", "failed"].map(|name| metric_at(&mut session, 6_000, name));
     let last = configurations(&mut session).pop().expect("there is one").1;
-    let is_off = |key: &u32| {
+    let is_down = |key: &u32| {
         let owner = last.owner(last.shard(&shardlab_storage::Key::new(&format!("user:{key}"))));
         owner.is_some_and(|owner| owner.0 == group)
     };
     assert_eq!(
         (all, failed),
-        (60, (0..60).filter(is_off).count() as i64),
+        (60, (0..60).filter(is_down).count() as i64),
         "its keys fail, and no others"
     );
     (session, [all - failed, failed])
@@ -118,107 +122,115 @@ mod mit {
 
     #[test]
     fn init_query_5a() {
-        let all = configurations(&mut store(RELIABLE, 1, 1, 2, ""));
-        assert_eq!((all.len(), &all[0].0, all[0].1.number), (1, &vec![12], 1));
+        let all = configurations(&mut run_store(RELIABLE, 1, 1, 2, ""));
+        assert_eq!((all.len(), &all[0].0, all[0].1.epoch), (1, &vec![12], 1));
     }
 
     #[test]
     fn static_one_shard_group_5a() {
         // Partition the client from each possible leader in turn.
         let cuts = (1..=3).map(|it| format!("at {it}s cut c1 | n{it}\nat {it}900ms heal\n"));
-        store(RELIABLE, 1, 1, 5, &(cuts.collect::<String>() + "expect operations > 50"));
+        run_store(RELIABLE, 1, 1, 5, &(cuts.collect::<String>() + "expect operations > 50"));
     }
 
     #[test]
     fn join_basic_5a() {
         for group in [1, 2] {
             let (mut session, [read, failed]) = read_without(group, 12, "at 1s join g2");
-            assert!(read > 0 && failed > 0 && last(&mut session) == [6, 6]);
+            assert!(read > 0 && failed > 0 && final_shares(&mut session) == [6, 6]);
         }
     }
 
     #[test]
     fn delete_basic_5a() {
-        let mut session = played(&format!(
+        let mut session = run_checked(&format!(
             "{RELIABLE}shards 6 machines, 1 group, 12 shards\nload 60 keys \"user:{{n}}\", values 1kB\nat 1s join g2\nend 3s\n\
             expect settled\nexpect shard-moves = 6\n"
         ));
-        let mut held = |millis| {
-            at(&mut session, millis, "shard-moves");
+        let mut stored_bytes = |millis| {
+            metric_at(&mut session, millis, "shard-moves");
             let view = session.views::<Process>().next().expect("there is a store");
-            let servers = view.site.nodes().filter_map(|node| match view.site.machine(node)? {
-                Process::Server(server) => Some(server),
-                Process::Client(_) => None,
-            });
+            let servers =
+                view.cluster.nodes().filter_map(|node| match view.cluster.machine(node)? {
+                    Process::Server(server) => Some(server),
+                    Process::Client(_) => None,
+                });
             let stores = servers.flat_map(|it| it.replicas()).map(|(_, it)| &it.state().store);
             let data = stores.flat_map(|it| {
-                it.shards().map(|it| &it.1.data).chain(it.parcels().map(|it| &it.data))
+                it.shards().map(|it| &it.1.data).chain(it.outgoing_shards().map(|it| &it.data))
             });
             data.map(|it| it.live_bytes()).sum::<u64>() / 3
         };
-        let (before, after) = (held(900), held(3_000));
+        let (before, after) = (stored_bytes(900), stored_bytes(3_000));
         assert!(before >= 60_000 && after <= before + 10_000, "{before} became {after}");
     }
 
     #[test]
     fn join_leave_basic_5a() {
-        let story = format!(
+        let script = format!(
             "at 1s join g2\nat 2s leave g1\nat 3s crash {0}\nat 4s restart {0}\nat 4s join g1",
-            of(1)
+            nodes_of(1)
         );
-        let mut session = store(RELIABLE, 2, 1, 6, &story);
-        assert_eq!(at(&mut session, 3_900, "unserved"), 0);
-        assert_eq!((last(&mut session), at(&mut session, 7_000, "shard-moves")), (vec![6, 6], 18));
+        let mut session = run_store(RELIABLE, 2, 1, 6, &script);
+        assert_eq!(metric_at(&mut session, 3_900, "unserved"), 0);
+        assert_eq!(
+            (final_shares(&mut session), metric_at(&mut session, 7_000, "shard-moves")),
+            (vec![6, 6], 18)
+        );
     }
 
-    fn many(network: &str, clients: u32) {
+    fn join_and_leave_many(network: &str, clients: u32) {
         let seconds = if network == RELIABLE { 6 } else { 24 };
-        let story = each("join", 2..=9, (1_000, 100)) + &each("leave", 2..=9, (seconds * 500, 100));
-        let mut session = store(network, 9, clients, seconds, &story);
+        let script = staggered("join", 2..=9, (1_000, 100))
+            + &staggered("leave", 2..=9, (seconds * 500, 100));
+        let mut session = run_store(network, 9, clients, seconds, &script);
         let all = configurations(&mut session);
         assert!(
             all.iter().any(
                 |(shares, _)| shares.len() == 9 && shares.iter().all(|it| (1..=2).contains(it))
             )
         );
-        assert_eq!(last(&mut session), [12]);
+        assert_eq!(final_shares(&mut session), [12]);
     }
 
     #[test]
     fn many_join_leave_reliable_5a_and_one_concurrent_clerk_reliable_5a() {
-        many(RELIABLE, 1);
+        join_and_leave_many(RELIABLE, 1);
     }
 
     #[test]
     fn many_join_leave_unreliable_5a_and_one_concurrent_clerk_unreliable_5a() {
-        many(UNRELIABLE, 1);
+        join_and_leave_many(UNRELIABLE, 1);
     }
 
     #[test]
     fn many_concurrent_clerk_reliable_5a() {
-        many(RELIABLE, 10);
+        join_and_leave_many(RELIABLE, 10);
     }
 
     #[test]
     fn many_concurrent_clerk_unreliable_5a() {
-        many(UNRELIABLE, 10);
+        join_and_leave_many(UNRELIABLE, 10);
     }
 
     #[test]
     fn shutdown_5a() {
-        let all = [of(1), of(2), of(3)].join(" ");
-        let story = each("join", 2..=3, (1_000, 0))
+        let all = [nodes_of(1), nodes_of(2), nodes_of(3)].join(" ");
+        let script = staggered("join", 2..=3, (1_000, 0))
             + &format!("at 3s crash {all}\nat 3500ms restart {all}");
-        let mut session = store(RELIABLE, 3, 1, 6, &story);
-        assert_eq!([3_400, 7_000].map(|millis| at(&mut session, millis, "unserved")), [12, 0]);
+        let mut session = run_store(RELIABLE, 3, 1, 6, &script);
+        assert_eq!(
+            [3_400, 7_000].map(|millis| metric_at(&mut session, millis, "unserved")),
+            [12, 0]
+        );
     }
 
     /// Counts reads between 3 s and 7 s of a key whose shard never moves.
-    fn reads_at_rest(story: &str) -> i64 {
-        let text = format!(
-            "{RELIABLE}shards 18 machines, 5 groups, 12 shards\nload 60 keys \"user:{{n}}\"\n{story}end 7s\n"
+    fn stable_shard_reads(script: &str) -> i64 {
+        let scenario = format!(
+            "{RELIABLE}shards 18 machines, 5 groups, 12 shards\nload 60 keys \"user:{{n}}\"\n{script}end 7s\n"
         );
-        let all = configurations(&mut played(&text));
+        let all = configurations(&mut run_checked(&scenario));
         let owners = |key: &str| {
             let key = shardlab_storage::Key::new(key);
             all.iter().map(|(_, it)| it.owner(it.shard(&key)).map(|it| it.0)).collect::<Vec<_>>()
@@ -228,126 +240,136 @@ mod mit {
             .map(|it| format!("user:{it}"))
             .find(|key| owners(key).iter().all(|it| *it == Some(1)));
         let key = key.expect("a shard of the first group stays");
-        let text = format!(
-            "{text}every 20ms from 3s until 7s c1: get {key}\nexpect p99 < 50ms\nexpect linearizable\n"
+        let scenario = format!(
+            "{scenario}every 20ms from 3s until 7s c1: get {key}\nexpect p99 < 50ms\nexpect linearizable\n"
         );
-        at(&mut played(&text), 7_000, "operations")
+        metric_at(&mut run_checked(&scenario), 7_000, "operations")
     }
 
     #[test]
     fn progress_shutdown_5a() {
-        assert!(reads_at_rest(&format!("at 2s crash {} {}\n", of(2), of(3))) >= 100);
+        assert!(
+            stable_shard_reads(&format!("at 2s crash {} {}\n", nodes_of(2), nodes_of(3))) >= 100
+        );
     }
 
     #[test]
     fn progress_join_5a() {
-        let story = "every 1s from 2s until 6s join g6\nevery 1s from 2700ms until 6s leave g6\nexpect shard-moves >= 12\n";
-        assert!(reads_at_rest(story) >= 100);
+        let script = "every 1s from 2s until 6s join g6\nevery 1s from 2700ms until 6s leave g6\nexpect shard-moves >= 12\n";
+        assert!(stable_shard_reads(script) >= 100);
     }
 
     #[test]
     fn join_leave_5b() {
-        let story = format!(
+        let script = format!(
             "at 1s crash {0}\nat 1s join g2\nat 3s restart {0}\nat 5s crash {1}\nat 5s leave g1\nat 7s restart {1}",
-            of(1),
-            of(2)
+            nodes_of(1),
+            nodes_of(2)
         );
-        let mut session = store(RELIABLE, 2, 1, 11, &story);
-        let moves =
-            [2_900, 4_900, 6_900, 9_000].map(|millis| at(&mut session, millis, "shard-moves"));
+        let mut session = run_store(RELIABLE, 2, 1, 11, &script);
+        let moves = [2_900, 4_900, 6_900, 9_000]
+            .map(|millis| metric_at(&mut session, millis, "shard-moves"));
         assert_eq!(moves, [0, 6, 6, 12]);
     }
 
     /// Injects a controller fault (n7 to n9) right after each join or leave.
-    fn controllers(network: &str, clients: u32, harm: impl Fn(u32) -> [String; 2]) {
-        let mut story = String::new();
-        for turn in 0..6 {
-            let (millis, [harm, mend]) = (1_000 + 3_000 * turn, harm(7 + turn % 3));
+    fn controllers(network: &str, clients: u32, fault: impl Fn(u32) -> [String; 2]) {
+        let mut script = String::new();
+        for round in 0..6 {
+            let (millis, [fault, heal]) = (1_000 + 3_000 * round, fault(7 + round % 3));
             // A command is lost if all controllers crash before persisting it.
-            let first = if harm.starts_with("crash") { 15 } else { 1 };
-            let order = ["join", "leave"][turn as usize % 2];
-            let (soon, later) = (millis + first + 4 * turn, millis + 1_000);
-            writeln!(story, "at {millis}ms {order} g2\nat {soon}ms {harm}\nat {later}ms {mend}")
-                .expect("it is a text");
+            let first = if fault.starts_with("crash") { 15 } else { 1 };
+            let command = ["join", "leave"][round as usize % 2];
+            let (soon, later) = (millis + first + 4 * round, millis + 1_000);
+            writeln!(
+                script,
+                "at {millis}ms {command} g2\nat {soon}ms {fault}\nat {later}ms {heal}"
+            )
+            .expect("it is a text");
         }
         let (clients, quiet) =
             (clients.max(1), if clients == 0 { "at 900ms quiet c\n" } else { "" });
         let mut session =
-            store(network, 2, clients, 21, &format!("{story}{quiet}expect shard-moves = 36"));
-        assert_eq!(last(&mut session), [12]);
+            run_store(network, 2, clients, 21, &format!("{script}{quiet}expect shard-moves = 36"));
+        assert_eq!(final_shares(&mut session), [12]);
     }
 
-    fn cut(node: u32) -> [String; 2] {
+    fn partition(node: u32) -> [String; 2] {
         [format!("cut n{node}"), "heal".to_owned()]
     }
 
     /// After resuming, each controller has the command and may believe it leads.
-    fn rivals(_: u32) -> [String; 2] {
-        ["pause", "resume"].map(|word| format!("{word} {}", of(3)))
+    fn pause_all(_: u32) -> [String; 2] {
+        ["pause", "resume"].map(|word| format!("{word} {}", nodes_of(3)))
     }
 
     #[test]
     fn recover_ctrler_5b() {
-        controllers(RELIABLE, 1, |_| ["crash", "restart"].map(|word| format!("{word} {}", of(3))));
+        controllers(RELIABLE, 1, |_| {
+            ["crash", "restart"].map(|word| format!("{word} {}", nodes_of(3)))
+        });
     }
 
     #[test]
     fn concurrent_reliable_5c() {
-        controllers(RELIABLE, 1, rivals);
+        controllers(RELIABLE, 1, pause_all);
     }
 
     #[test]
     fn acquire_lock_concurrent_unreliable_5c() {
-        controllers(UNRELIABLE, 1, rivals);
+        controllers(UNRELIABLE, 1, pause_all);
     }
 
     #[test]
     fn partition_controller_join_5c() {
         for node in 7..=9 {
-            let story = format!(
+            let script = format!(
                 "at 1s crash {0}\nat 1s join g2\nat 2s cut n{node}\nat 3s restart {0}\nat 5s heal\nexpect configurations = 3",
-                of(2)
+                nodes_of(2)
             );
-            assert_eq!(at(&mut store(RELIABLE, 2, 1, 6, &story), 4_900, "shard-moves"), 6);
+            assert_eq!(
+                metric_at(&mut run_store(RELIABLE, 2, 1, 6, &script), 4_900, "shard-moves"),
+                6
+            );
         }
     }
 
     #[test]
     fn partition_recovery_reliable_no_clerk_5c() {
-        controllers(RELIABLE, 0, cut);
+        controllers(RELIABLE, 0, partition);
     }
 
     #[test]
     fn partition_recovery_unreliable_no_clerk_5c() {
-        controllers(UNRELIABLE, 0, cut);
+        controllers(UNRELIABLE, 0, partition);
     }
 
     #[test]
     fn partition_recovery_reliable_clerks_5c() {
-        controllers(RELIABLE, 5, cut);
+        controllers(RELIABLE, 5, partition);
     }
 
     #[test]
     fn partition_recovery_unreliable_clerks_5c() {
-        controllers(UNRELIABLE, 5, cut);
+        controllers(UNRELIABLE, 5, partition);
     }
 }
 
 mod dslabs {
     use super::*;
 
-    const ORDERS: &str = "at 1s join g2\nat 2s join g3\nat 3s move s0 to g3\nat 4s leave g1\n";
+    const COMMANDS: &str = "at 1s join g2\nat 2s join g3\nat 3s move s0 to g3\nat 4s leave g1\n";
 
-    fn master(seed: u32, orders: &str) -> Vec<(Vec<usize>, Rc<Configuration>)> {
-        configurations(&mut played(&format!(
-            "seed {seed}\n{RELIABLE}shards 9 machines, 1 group, 10 shards\n{orders}end 5s\n"
+    fn master(seed: u32, commands: &str) -> Vec<(Vec<usize>, Rc<Configuration>)> {
+        configurations(&mut run_checked(&format!(
+            "seed {seed}\n{RELIABLE}shards 9 machines, 1 group, 10 shards\n{commands}end 5s\n"
         )))
     }
 
     #[test]
     fn master_test01_commands_return_ok() {
         // The first one, two for each join, a move and a leave.
-        assert_eq!(master(1, ORDERS).len(), 7);
+        assert_eq!(master(1, COMMANDS).len(), 7);
     }
 
     #[test]
@@ -358,19 +380,19 @@ mod dslabs {
 
     #[test]
     fn master_test03_commands_return_error() {
-        let orders = "at 1s join g1\nat 2s move s0 to g1\nat 3s leave g1\n";
-        assert_eq!(master(1, orders).len(), 1);
+        let commands = "at 1s join g1\nat 2s move s0 to g1\nat 3s leave g1\n";
+        assert_eq!(master(1, commands).len(), 1);
     }
 
     #[test]
     fn master_test04_initial_config_correct() {
         let (shares, first) = master(1, "").remove(0);
-        assert_eq!((first.number, shares, first.groups[0].machines.len()), (1, vec![10], 3));
+        assert_eq!((first.epoch, shares, first.groups[0].machines.len()), (1, vec![10], 3));
     }
 
     #[test]
     fn master_test05_basic_join_leave() {
-        let all = master(1, ORDERS);
+        let all = master(1, COMMANDS);
         let shares: Vec<&[usize]> = all.iter().map(|it| &it.0[..]).collect();
         assert_eq!(
             shares,
@@ -382,11 +404,12 @@ mod dslabs {
 
     #[test]
     fn master_test06_historical_queries() {
-        let mut session =
-            played(&format!("{RELIABLE}shards 9 machines, 1 group, 10 shards\n{ORDERS}end 5s\n"));
+        let mut session = run_checked(&format!(
+            "{RELIABLE}shards 9 machines, 1 group, 10 shards\n{COMMANDS}end 5s\n"
+        ));
         let all: Vec<_> = configurations(&mut session).into_iter().map(|it| it.1).collect();
-        let site = session.sites::<Process>().next().expect("there is a store");
-        let last = site.nodes().last().and_then(|node| site.machine(node));
+        let cluster = session.sites::<Process>().next().expect("there is a store");
+        let last = cluster.nodes().last().and_then(|node| cluster.machine(node));
         let Some(Process::Server(server)) = last else { panic!("the last node is a controller") };
         let (_, replica) = server.replicas().next().expect("it has a replica");
         for number in 0..all.len() {
@@ -405,17 +428,18 @@ mod dslabs {
 
     #[test]
     fn master_test08_determinism() {
-        assert!((2..6).all(|seed| master(seed, ORDERS) == master(1, ORDERS)));
+        assert!((2..6).all(|seed| master(seed, COMMANDS) == master(1, COMMANDS)));
     }
 
     #[test]
     fn test01_basic() {
-        store(RELIABLE, 1, 1, 2, "expect operations > 20");
+        run_store(RELIABLE, 1, 1, 2, "expect operations > 20");
     }
 
     fn join_leave(network: &str, more: &str) {
-        let story = each("join", 2..=3, (1_000, 0)) + &each("leave", 1..=2, (6_000, 0)) + more;
-        assert_eq!(last(&mut store(network, 3, 1, 12, &story)), [12]);
+        let script =
+            staggered("join", 2..=3, (1_000, 0)) + &staggered("leave", 1..=2, (6_000, 0)) + more;
+        assert_eq!(final_shares(&mut run_store(network, 3, 1, 12, &script)), [12]);
     }
 
     #[test]
@@ -433,7 +457,10 @@ mod dslabs {
     fn test04_shards_move_on_move() {
         let moves: String =
             (0..10).map(|shard| format!("at 2500ms move s{shard} to g2\n")).collect();
-        assert_eq!(last(&mut read_without(1, 100, &format!("at 1s join g2\n{moves}")).0), [40, 60]);
+        assert_eq!(
+            final_shares(&mut read_without(1, 100, &format!("at 1s join g2\n{moves}")).0),
+            [40, 60]
+        );
     }
 
     #[test]
@@ -446,27 +473,33 @@ mod dslabs {
 
     #[test]
     fn test06_repeated_partitioning() {
-        let mut story = each("join", 2..=3, (500, 0));
-        for (turn, group) in (0..3).flat_map(|turn| (0..3).map(move |group| (turn, group))) {
-            writeln!(story, "at {}s cut n{}", 2 + 4 * turn, 3 * group + turn + 1)
+        let mut script = staggered("join", 2..=3, (500, 0));
+        for (round, group) in (0..3).flat_map(|round| (0..3).map(move |group| (round, group))) {
+            writeln!(script, "at {}s cut n{}", 2 + 4 * round, 3 * group + round + 1)
                 .expect("it is a text");
         }
-        store(RELIABLE, 3, 5, 13, &(story + "every 4s from 4s until 13s heal\nexpect p999 < 2s"));
+        run_store(
+            RELIABLE,
+            3,
+            5,
+            13,
+            &(script + "every 4s from 4s until 13s heal\nexpect p999 < 2s"),
+        );
     }
 
     fn constant_movement(network: &str) {
-        let mut story = each("join", 2..=3, (500, 0));
-        for turn in 0..16 {
+        let mut script = staggered("join", 2..=3, (500, 0));
+        for round in 0..16 {
             writeln!(
-                story,
+                script,
                 "at {}ms move s{} to g{}",
-                4_000 + 500 * turn,
-                turn * 5 % 12,
-                1 + turn % 3
+                4_000 + 500 * round,
+                round * 5 % 12,
+                1 + round % 3
             )
             .expect("it is a text");
         }
-        store(network, 3, 5, 16, &(story + "expect p999 < 4s\nexpect shard-moves > 12"));
+        run_store(network, 3, 5, 16, &(script + "expect p999 < 4s\nexpect shard-moves > 12"));
     }
 
     #[test]
@@ -492,10 +525,10 @@ mod dslabs {
             .into_iter()
             .map(|it| (1 + it % 2, 1 + it / 2 % 2, 1 + it / 4 % 2 * 2, it))
         {
-            let story = if groups == 2 { "at 200ms join g2\nat 1s leave g1\n" } else { "" };
-            played(&format!(
+            let script = if groups == 2 { "at 200ms join g2\nat 1s leave g1\n" } else { "" };
+            run_checked(&format!(
                 "seed {seed}\n{UNORDERED}shards 6 machines, 1 group, 2 shards, {replicas} replicas, 1 controller\n\
-                traffic c: 8/s, 50% get 50% append, keys uniform of 2, {clients} clients\n{story}at 4s quiet c\nend 6s\n{LAWS}"
+                traffic c: 8/s, 50% get 50% append, keys uniform of 2, {clients} clients\n{script}at 4s quiet c\nend 6s\n{INVARIANTS}"
             ));
         }
     }
@@ -504,25 +537,25 @@ mod dslabs {
 mod pd_simulator {
     use super::*;
 
-    fn regions(options: &str, story: &str, seconds: u32) -> Session {
-        played(&format!(
-            "{RELIABLE}shards 3 machines, 3 groups, {options}\nload 600 keys \"user:{{n4}}\", values 100B\n{story}\nend {seconds}s\n\
+    fn regions(options: &str, script: &str, seconds: u32) -> Session {
+        run_checked(&format!(
+            "{RELIABLE}shards 3 machines, 3 groups, {options}\nload 600 keys \"user:{{n4}}\", values 100B\n{script}\nend {seconds}s\n\
             expect durable\nexpect one-owner\n"
         ))
     }
 
     #[test]
     fn balance_ends_with_as_many_regions_in_each_group() {
-        let story: String =
+        let script: String =
             (0..12).map(|region| format!("at 500ms move s{region} to g1\n")).collect();
-        let mut session = regions("12 regions, split-size 12kB, balance count", &story, 25);
+        let mut session = regions("12 regions, split-size 12kB, balance count", &script, 25);
         assert!(configurations(&mut session).iter().any(|it| it.0 == [12, 0, 0]));
-        assert_eq!(last(&mut session), [4, 4, 4]);
+        assert_eq!(final_shares(&mut session), [4, 4, 4]);
     }
 
     #[test]
     fn split_ends_with_five_regions_in_each_group() {
-        let shares = last(&mut regions("1 region, split-size 5kB, balance count", "", 40));
+        let shares = final_shares(&mut regions("1 region, split-size 5kB, balance count", "", 40));
         assert!(shares.iter().all(|it| *it >= 5), "{shares:?}");
     }
 
@@ -533,17 +566,20 @@ mod pd_simulator {
 
     #[test]
     fn hot_regions_end_as_many_in_each_group() {
-        for (mix, apart) in [("100% get", 1), ("100% put", 2)] {
+        for (mix, tolerance) in [("100% get", 1), ("100% put", 2)] {
             // Six of eighteen regions are hot and start in one group.
-            let story = format!(
+            let script = format!(
                 "traffic c: 300/s, {mix}, keys hot 33% 95% of 600, values 100B, 10 clients"
             );
-            let mut session =
-                regions("18 regions, split-size 10kB, split-load 1000/s, balance load", &story, 20);
+            let mut session = regions(
+                "18 regions, split-size 10kB, split-load 1000/s, balance load",
+                &script,
+                20,
+            );
             let all = configurations(&mut session);
             let hot = |it: &Configuration| {
                 [1, 2, 3].map(|group| {
-                    it.in_order()[..6]
+                    it.shards_in_key_order()[..6]
                         .iter()
                         .filter(|shard| it.owner(**shard).is_some_and(|it| it.0 == group))
                         .count()
@@ -552,7 +588,7 @@ mod pd_simulator {
             let (first, last) = (hot(&all[0].1), hot(&all[all.len() - 1].1));
             assert!(first.contains(&6), "{first:?}");
             assert!(
-                last.iter().all(|one| last.iter().all(|other| one.abs_diff(*other) <= apart)),
+                last.iter().all(|one| last.iter().all(|other| one.abs_diff(*other) <= tolerance)),
                 "{last:?}"
             );
         }

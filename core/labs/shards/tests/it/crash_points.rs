@@ -4,15 +4,15 @@
 
 use shardlab_base::Time;
 use shardlab_lab_shards::Process;
-use shardlab_lab_shards::fact::{self, MachineFact};
+use shardlab_lab_shards::fact::{self, ShardMachineView};
 use shardlab_runtime::session::Session;
-use shardlab_runtime::session::fact::Lane;
+use shardlab_runtime::session::fact::TimelineLane;
 use shardlab_testkit::{assert_holds, metric, run_headless, scale};
 
 use crate::LABS;
 
 /// Fault-free baseline. The shard spans several chunks.
-const DAY: &str = "\
+const SCENARIO: &str = "\
 seed     3
 network  latency 1ms..2ms
 shards   6 machines, 2 groups, 2 shards, poll 20ms, timeout 100ms, moves WAY
@@ -30,15 +30,15 @@ expect   settled
 /// Timed to race with the end of the copy.
 const CANCELLED: &str = "at 1030ms cancel-move s0\n";
 
-const WAYS: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
+const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
 /// Event times during the migration, and the source, target and controller leaders.
-fn moments(session: &Session) -> (Vec<Time>, [String; 3]) {
+fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
     let events = session.events(0, session.event_count());
     let leads = |group: &str| {
         let text = format!("leads {group}, ");
         let mut last = events.iter().rev().filter(|it| it.text.contains(&text));
-        last.next().unwrap_or_else(|| panic!("somebody leads {group}")).place.clone()
+        last.next().unwrap_or_else(|| panic!("somebody leads {group}")).node_name.clone()
     };
     let first = events.iter().position(|it| it.kind == "configured" && it.at >= Time(1_000_000));
     let last = events.iter().rposition(|it| ["shard-deleted", "move-cancelled"].contains(&it.kind));
@@ -49,78 +49,88 @@ fn moments(session: &Session) -> (Vec<Time>, [String; 3]) {
     (times, [leads("g1"), leads("g2"), leads("the controller")])
 }
 
-fn texts(way: &str, more: &str) -> Vec<String> {
-    let day = DAY.replace("WAY", way) + more;
-    let (times, leaders) = moments(&run_headless(LABS, &day));
-    let mut texts = Vec::new();
-    let falls = leaders.iter().flat_map(|node| [("crash", &**node), ("wipe", node)]);
-    for (fall, node) in falls.chain([("crash", "c1")]) {
+fn crash_scenarios(strategy: &str, extra: &str) -> Vec<String> {
+    let base = SCENARIO.replace("WAY", strategy) + extra;
+    let (times, leaders) = crash_points(&run_headless(LABS, &base));
+    let mut scenarios = Vec::new();
+    let faults = leaders.iter().flat_map(|node| [("crash", &**node), ("wipe", node)]);
+    for (fault, node) in faults.chain([("crash", "c1")]) {
         for Time(time) in &times {
-            let back = time + 400_000;
-            texts.push(format!("{day}at {time}us {fall} {node}\nat {back}us restart {node}\n"));
+            let restart_at = time + 400_000;
+            scenarios.push(format!(
+                "{base}at {time}us {fault} {node}\nat {restart_at}us restart {node}\n"
+            ));
         }
     }
-    texts
+    scenarios
 }
 
 #[test]
-fn a_move_survives_the_fall_of_each_leader_before_each_event() {
+fn migration_survives_crash_at_each_step() {
     let step = scale::step(997, 113);
-    for (way, more) in WAYS.into_iter().flat_map(|way| [(way, ""), (way, CANCELLED)]) {
-        let scenarios = texts(way, more);
-        assert!(scenarios.len() > 150, "{way}: too few crash points");
+    for (strategy, extra) in
+        STRATEGIES.into_iter().flat_map(|strategy| [(strategy, ""), (strategy, CANCELLED)])
+    {
+        let scenarios = crash_scenarios(strategy, extra);
+        assert!(scenarios.len() > 150, "{strategy}: too few crash points");
         let sample: Vec<String> = scenarios.into_iter().step_by(step).collect();
         scale::par_map(&sample, |scenario| assert_holds(&run_headless(LABS, scenario)));
     }
 }
 
 /// A store of three groups on five machines, whose controllers are n6 to n8.
-fn named(lines: &str) -> Session {
+fn run_script(lines: &str) -> Session {
     run_headless(LABS, &format!("shards 5 machines, 3 groups, 6 shards\n{lines}\nend 4s\n"))
 }
 
 #[test]
 fn the_leader_of_a_group_has_a_name_and_is_restarted_under_it() {
     for group in ["g1", "g3", "g4", "controller"] {
-        let fall = format!("at 2s crash {group}.leader\nat 3s restart {group}.leader");
-        let mut session = named(&format!("at 500ms join g4\n{fall}\nat 2500ms skew leader 1ms"));
-        assert_eq!((session.diagnostics().len(), session.remarks().len()), (0, 0), "{group}");
+        let fault = format!("at 2s crash {group}.leader\nat 3s restart {group}.leader");
+        let mut session =
+            run_script(&format!("at 500ms join g4\n{fault}\nat 2500ms skew leader 1ms"));
+        assert_eq!(
+            (session.diagnostics().len(), session.runtime_warnings().len()),
+            (0, 0),
+            "{group}"
+        );
         let mut machines = |millis: u64| {
             session.seek(Time(millis * 1_000));
             session.views::<Process>().find_map(fact::store).expect("there is a store").machines
         };
-        let leads =
-            |it: &&MachineFact| it.replicas.iter().any(|it| it.group.ends_with(group) && it.leads);
+        let leads = |it: &&ShardMachineView| {
+            it.replicas.iter().any(|it| it.group.ends_with(group) && it.is_leader)
+        };
         let leader = machines(1_999).iter().find(leads).expect("it is led").name.clone();
         assert!(machines(2_900).iter().find(leads).is_some_and(|next| next.name != leader));
         let events = session.events(0, u32::MAX).into_iter();
-        let faults = events.filter(|it| it.lane == Lane::Fault && it.at.0 % 1_000_000 == 0);
-        let befallen: Vec<_> = faults.filter(|it| it.at.0 > 0).map(|it| it.place).collect();
-        assert_eq!(befallen, [leader.clone(), leader], "{group}");
+        let faults = events.filter(|it| it.lane == TimelineLane::Fault && it.at.0 % 1_000_000 == 0);
+        let affected: Vec<_> = faults.filter(|it| it.at.0 > 0).map(|it| it.node_name).collect();
+        assert_eq!(affected, [leader.clone(), leader], "{group}");
     }
 }
 
 #[test]
 fn a_message_of_a_leader_can_be_dropped() {
-    let session = named("every 1ms from 1s until 1100ms drop g1.leader -> n2");
+    let session = run_script("every 1ms from 1s until 1100ms drop g1.leader -> n2");
     assert!(metric(&session, "lost-messages") > 0);
-    let in_vain = named("at 1s drop controller.leader -> n1").remarks();
-    assert!(in_vain[0].message.contains("none was on its way"), "{in_vain:?}");
+    let warnings = run_script("at 1s drop controller.leader -> n1").runtime_warnings();
+    assert!(warnings[0].message.contains("none was on its way"), "{warnings:?}");
 }
 
 #[test]
-fn a_group_that_is_taken_for_a_machine_is_remarked_once() {
-    for (line, said) in [
+fn group_used_as_node_warns_once() {
+    for (line, expected) in [
         ("at 1s crash g1", "The machine that leads it is g1.leader."),
         ("at 1s cut controller | others", "is controller.leader."),
         ("when g1 shard-sent crash n1", "this never comes"),
         ("at 1s move s1 to n2", "n2 is none"),
     ] {
-        let session = named(line);
-        let all = [session.diagnostics(), session.remarks()].concat();
-        assert!(all.len() == 1 && all[0].message.contains(said), "{line}: {all:?}");
+        let session = run_script(line);
+        let all = [session.diagnostics(), session.runtime_warnings()].concat();
+        assert!(all.len() == 1 && all[0].message.contains(expected), "{line}: {all:?}");
     }
-    assert_eq!(named("group g9: n1 n2\nat 1s crash g9\nat 2s leave g1").diagnostics(), []);
+    assert_eq!(run_script("group g9: n1 n2\nat 1s crash g9\nat 2s leave g1").diagnostics(), []);
     let mistyped =
         Session::open(LABS, "shards 3 machines\nwhen shard-snet crash n1\n").diagnostics();
     assert_eq!(mistyped[0].suggestion.as_deref(), Some("shard-sent"));

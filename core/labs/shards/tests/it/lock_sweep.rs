@@ -11,51 +11,51 @@ const COUNTS: [&str; 6] =
     ["committed-pairs", "locks-met", "locks-forward", "locks-back", "locks-cut", "locks-moved"];
 
 /// Cycles through skewed snapshot reads, MVCC and no MVCC. A client always crashes.
-fn day(seed: u64, more: &str) -> String {
+fn scenario(seed: u64, extra: &str) -> String {
     let text = match seed % 3 {
-        0 => region_sweep::day_with_versions(seed, more),
-        turn => {
-            let versions = if turn == 1 { ", versions 1s" } else { "" };
+        0 => region_sweep::mvcc_scenario(seed, extra),
+        variant => {
+            let versions = if variant == 1 { ", versions 1s" } else { "" };
             let forward = if seed % 7 < 3 { ", forward" } else { "" };
-            let text = region_sweep::day(seed, more)
+            let text = region_sweep::scenario(seed, extra)
                 .replace("45% get", "35% get 5% scan 5% delete")
                 + "expect fresh\n";
             text.replace(", moves", &format!("{versions}{forward}, moves")).replace("500B", "3kB")
         }
     };
-    let (ttl, falls) = ([500, 40][seed as usize % 11 % 2], 2_000 + seed * 977 % 9_000);
+    let (ttl, crash_at) = ([500, 40][seed as usize % 11 % 2], 2_000 + seed * 977 % 9_000);
     let text = text.replace(", moves", &format!(", pairs 80%, lock-ttl {ttl}ms, moves"));
-    format!("{text}at {falls}ms crash c2\nexpect whole-pairs\nexpect unlocked\n")
+    format!("{text}at {crash_at}ms crash c2\nexpect whole-pairs\nexpect unlocked\n")
 }
 
-fn play(text: &str) -> ([u64; 6], Vec<String>) {
+fn run_scenario(text: &str) -> ([u64; 6], Vec<String>) {
     let session = run_headless(LABS, text);
-    let mut broken = violations(&session);
-    broken.extend((counters(&session, ["bad-copies"]) != [0]).then(|| "a copy differed".into()));
-    (counters(&session, COUNTS), broken)
+    let mut violated = violations(&session);
+    violated.extend((counters(&session, ["bad-copies"]) != [0]).then(|| "a copy differed".into()));
+    (counters(&session, COUNTS), violated)
 }
 
 #[test]
-fn whatever_the_seed_a_pair_is_whole_and_no_lock_is_left() {
+fn transactions_are_atomic_and_release_locks() {
     let seeds = scale::seeds(8, 1..=30);
-    let totals = sweep(&seeds, |seed| play(&day(seed, "")));
+    let totals = sweep(&seeds, |seed| run_scenario(&scenario(seed, "")));
     assert!(scale::is_replay() || totals.iter().all(|total| *total > seeds.len() as u64 / 6));
 }
 
 #[test]
-fn pairs_are_whole_where_keys_go_by_their_hashes_and_where_replicas_move() {
+fn atomic_under_hash_sharding_and_replica_moves() {
     let mut moved = 0;
     for seed in scale::seeds(6, 1..=30).into_iter().filter(|seed| seed % 3 > 0) {
         let store = ["8 shards, balance count", "3 regions, balance apart"][seed as usize % 2];
-        let text = day(seed, "");
+        let text = scenario(seed, "");
         let is_kept = |line: &&str| {
             !line.starts_with("shards") && !line.contains("\"k0") && !line.contains("\"k1")
         };
         let lines: Vec<&str> = text.lines().filter(is_kept).collect();
         let text =
             format!("shards 5 machines, 2 groups, {store}, pairs 80%\n{}\n", lines.join("\n"));
-        let (counts, broken) = play(&text);
-        assert!(counts[0] > 10 && broken.is_empty(), "{text}\n{counts:?} {broken:?}");
+        let (counts, violated) = run_scenario(&text);
+        assert!(counts[0] > 10 && violated.is_empty(), "{text}\n{counts:?} {violated:?}");
         moved += counts[5];
     }
     assert!(scale::is_replay() || moved > 0);
@@ -63,29 +63,31 @@ fn pairs_are_whole_where_keys_go_by_their_hashes_and_where_replicas_move() {
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
-fn a_cut_that_forgets_locks_is_found() {
-    let text = |seed| day(seed, "bug split-unlocks\n");
+fn finds_split_that_drops_locks() {
+    let text = |seed| scenario(seed, "bug split-unlocks\n");
     let shows = |seed: &u64| {
-        let broken = play(&text(*seed)).1;
-        ["whole-pairs", "linearizable"].iter().all(|law| broken.iter().any(|it| it.contains(law)))
+        let violated = run_scenario(&text(*seed)).1;
+        ["whole-pairs", "linearizable"]
+            .iter()
+            .all(|invariant| violated.iter().any(|it| it.contains(invariant)))
     };
     let seed = (1..=60).find(shows).expect("60 days show it");
     println!("failing scenario:\n{}---", text(seed));
     // The scenario must pass without the bug.
-    assert_eq!(play(&day(seed, "")).1, Vec::<String>::new());
+    assert_eq!(run_scenario(&scenario(seed, "")).1, Vec::<String>::new());
     let text = text(seed).replace("expect   linearizable\n", "");
     bugs::assert_shrinks(LABS, &text, 14);
 }
 
-fn judged(text: &str) -> Vec<shardlab_runtime::session::Verdict> {
+fn run_verdicts(text: &str) -> Vec<shardlab_runtime::session::Verdict> {
     let mut session = Session::open(LABS, text);
-    session.run_through();
+    session.run_to_end();
     session.verdicts()
 }
 
 #[test]
 fn a_lock_is_resolved_while_its_primary_is_served_two_owners_back() {
-    let verdicts = judged(
+    let verdicts = run_verdicts(
         "\
 network latency 2ms
 shards 3 machines, 4 groups, 1 region, poll 20ms, balance off, moves catch-up
@@ -109,24 +111,27 @@ expect failed = 0",
 }
 
 #[test]
-fn both_keys_of_a_pair_are_counted_and_pairs_that_are_rolled_back_prove_nothing() {
+fn commit_counts_both_keys_and_rollback_is_untested() {
     let store =
         "network latency 20ms\nat 2s c1: put a 1 and put x 1\nend 4s\nshards 4 shards, poll 10ms";
-    assert_eq!(judged(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
-    let back = judged(&format!("{store}, lock-ttl 10ms\nexpect whole-pairs\nexpect failed = 2\n"));
+    assert_eq!(run_verdicts(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
+    let back =
+        run_verdicts(&format!("{store}, lock-ttl 10ms\nexpect whole-pairs\nexpect failed = 2\n"));
     assert!(back[0].is_untested() && back[1].holds == Some(true), "{back:?}");
     let then = "lock-ttl 10ms\nwhen failed c2: put y 1\nexpect keys = 1";
-    assert_eq!(judged(&format!("{store}, {then}\n"))[0].holds, Some(true));
+    assert_eq!(run_verdicts(&format!("{store}, {then}\n"))[0].holds, Some(true));
 }
 
 #[test]
 #[ignore = "full tier: commits 15,000 transactions"]
-fn a_shard_that_has_seen_many_pairs_moves_over_a_slow_wire() {
-    for (way, versions) in [("stop-copy", ""), ("on-demand", ", versions 1s"), ("catch-up", "")] {
-        let verdicts = judged(&format!(
+fn migrates_over_slow_link_after_many_transactions() {
+    for (strategy, versions) in
+        [("stop-copy", ""), ("on-demand", ", versions 1s"), ("catch-up", "")]
+    {
+        let verdicts = run_verdicts(&format!(
             "\
 network latency 1ms, bandwidth 1MB/s
-shards 3 machines, 2 groups, 1 region, split-load 9000/s, split-size 1GB, balance off, moves {way}, pairs 100%{versions}
+shards 3 machines, 2 groups, 1 region, split-load 9000/s, split-size 1GB, balance off, moves {strategy}, pairs 100%{versions}
 load 100 keys
 at 1s traffic c: 250/s, 100% put, 8 clients
 at 25s move s0 to g2
@@ -136,15 +141,18 @@ expect settled
 expect dark-time < 500ms
 expect whole-pairs"
         ));
-        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{way}: {verdicts:?}");
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{strategy}: {verdicts:?}");
     }
 }
 
 #[test]
-fn what_is_no_pair_is_refused() {
+fn rejects_unsupported_transactions() {
     let is_refused = |what: &str| {
         let session = Session::open(LABS, &format!("shards 2 regions\nat 1s c1: {what}\nend 2s\n"));
-        session.diagnostics().iter().any(|it| !it.mild && it.message.contains("two different keys"))
+        session
+            .diagnostics()
+            .iter()
+            .any(|it| !it.is_warning && it.message.contains("two different keys"))
     };
     assert!(!is_refused("put x 1 and delete y"));
     for what in ["put x 1 and put x 2", "put x 1 and get y", "put x 1 and put y 1 and put z 1"] {

@@ -1,15 +1,15 @@
 //! Quantitative guarantees and replica placement. All times are simulated.
 
-use shardlab_base::{Span, Time};
+use shardlab_base::{Duration, Time};
 use shardlab_lab_shards::configuration::Configuration;
-use shardlab_lab_shards::heat::{Count, Map};
+use shardlab_lab_shards::heat::{HeatCell, HeatMap};
 use shardlab_lab_shards::{Process, fact};
-use shardlab_runtime::session::{Compared, Comparison, EventFact, Session};
+use shardlab_runtime::session::{EventView, Session, TraceDiff, TraceDiffStatus};
 use shardlab_testkit::{events, metric_millionths, run, violations};
 
 use crate::LABS;
 
-fn held(text: &str) -> Session {
+fn run_checked(text: &str) -> Session {
     let mut session = run(LABS, text);
     assert_eq!(violations(&session), Vec::<String>::new(), "{text}");
     session.seek(session.end());
@@ -18,37 +18,38 @@ fn held(text: &str) -> Session {
 }
 
 fn configurations(session: &Session) -> Vec<Configuration> {
-    let counts = session.views::<Process>().find_map(|it| it.counts()).expect("there is a store");
-    counts.configurations.iter().map(|(_, it)| (**it).clone()).collect()
+    let metrics =
+        session.views::<Process>().find_map(|it| it.lab_metrics()).expect("there is a store");
+    metrics.configurations.iter().map(|(_, it)| (**it).clone()).collect()
 }
 
-fn a_move(seed: u32, way: &str) -> String {
+fn migration_scenario(seed: u32, strategy: &str) -> String {
     format!(
-        "seed {seed}\nnetwork latency 5ms\ndisk sync 2ms\nshards 6 machines, 2 groups, 2 shards, moves {way}\n\
+        "seed {seed}\nnetwork latency 5ms\ndisk sync 2ms\nshards 6 machines, 2 groups, 2 shards, moves {strategy}\n\
          load 400 keys, values 200B\nat 500ms traffic t: 400/s, 50% get 50% put, keys uniform of 100, 20 clients\n\
          at 1s move s0 to g2\nend 2s\nexpect linearizable\nexpect shard-moves = 1\nexpect failed = 0\n"
     )
 }
 
 #[test]
-fn by_catching_up_a_shard_is_dark_for_two_round_trips_and_a_sync_at_most() {
+fn catch_up_downtime_is_at_most_two_rtts_and_a_sync() {
     for seed in 1..=8 {
-        held(&(a_move(seed, "catch-up") + "expect dark-time <= 22ms\n"));
+        run_checked(&(migration_scenario(seed, "catch-up") + "expect dark-time <= 22ms\n"));
     }
 }
 
 /// Clients learn of the second move when the first one is over, long before its old owner stops.
 #[test]
-fn a_shard_is_reached_where_it_is_served_while_its_move_is_still_under_way() {
+fn routes_to_source_during_migration() {
     let seconds = ["move s2 to g3", "move s0 to g3", "leave g2"];
-    for way in ["catch-up", "dual-write", "atomic-slot", "on-demand", "catch-up, forward"] {
-        for (second, asks) in seconds.into_iter().zip(["40% put", "30% put 10% scan", "40% put"]) {
+    for strategy in ["catch-up", "dual-write", "atomic-slot", "on-demand", "catch-up, forward"] {
+        for (second, mix) in seconds.into_iter().zip(["40% put", "30% put 10% scan", "40% put"]) {
             // With on-demand migration, scans block until all keys arrive.
-            let asks = if way == "on-demand" { "40% put" } else { asks };
-            held(&format!(
+            let mix = if strategy == "on-demand" { "40% put" } else { mix };
+            run_checked(&format!(
                 "network latency 1ms..3ms, bandwidth 2MB/s\n\
-                 shards 9 machines, 3 groups, 6 shards, snapshot every 10MB, moves {way}\nload 600 keys, values 1kB\n\
-                 at 500ms traffic t: 40/s, 60% get {asks}, keys uniform of 100, 4 clients\n\
+                 shards 9 machines, 3 groups, 6 shards, snapshot every 10MB, moves {strategy}\nload 600 keys, values 1kB\n\
+                 at 500ms traffic t: 40/s, 60% get {mix}, keys uniform of 100, 4 clients\n\
                  at 900ms throttle-moves 60kB/s\nat 1s move s0 to g2\nat 1500ms {second}\nend 10s\n\
                  expect linearizable\nexpect shard-moves >= 2\nexpect failed = 0\nexpect p999 < 400ms\n"
             ));
@@ -57,18 +58,18 @@ fn a_shard_is_reached_where_it_is_served_while_its_move_is_still_under_way() {
 }
 
 #[test]
-fn a_shard_is_reached_halfway_to_an_owner_that_lags_and_after_its_old_owner_was_silent() {
+fn routes_despite_lagging_target_or_silent_source() {
     let store = "network latency 1ms..3ms\nload 100 keys \"k{n2}\", values 1kB\n\
                  shards 4 machines, 4 groups, 4 regions, 1 replica, balance off";
-    for way in ["catch-up", "catch-up, forward"] {
-        held(&format!(
-            "{store}, moves {way}\nat 900ms pause-move s2\nat 1s move s2 to g4\nat 1500ms move s0 to g2\nat 1510ms move s0 to g3\n\
+    for strategy in ["catch-up", "catch-up, forward"] {
+        run_checked(&format!(
+            "{store}, moves {strategy}\nat 900ms pause-move s2\nat 1s move s2 to g4\nat 1500ms move s0 to g2\nat 1510ms move s0 to g3\n\
              at 2s traffic t: 10/s, 100% get, keys uniform of 10, 2 clients\nend 5s\nexpect shard-moves = 1\nexpect available = 100%\n"
         ));
     }
     // Here the client has the old owner's breaker open when the shard is served again.
     let store = store.replace('4', "3");
-    held(&format!(
+    run_checked(&format!(
         "seed 3\n{store}, breaker 2, timeout 200ms\nat 500ms traffic t: 40/s, 100% get, keys uniform of 10, 2 clients\n\
          at 1s move s0 to g2\nwhen shard-sent crash n1\nat 1700ms restart n1\nend 6s\nexpect shard-moves = 1\nexpect available > 90%\n"
     ));
@@ -76,28 +77,28 @@ fn a_shard_is_reached_halfway_to_an_owner_that_lags_and_after_its_old_owner_was_
 
 /// Rolling source crashes force clients to refresh their configuration.
 #[test]
-fn a_shard_that_is_ordered_to_a_group_that_is_off_is_reached_where_it_was() {
-    let day = |seed: u32, way: &str, then: &str| {
-        held(&format!(
+fn falls_back_to_source_when_target_is_down() {
+    let scenario = |seed: u32, strategy: &str, then: &str| {
+        run_checked(&format!(
             "seed {seed}\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n\
-             shards 6 machines, 2 groups, 1 shard, moves {way}, timeout 100ms, deadline 2s\n\
+             shards 6 machines, 2 groups, 1 shard, moves {strategy}, timeout 100ms, deadline 2s\n\
              traffic c: 60/s, 50% get 50% put, keys uniform of 100, 5 clients\nat 1s crash n4 n5 n6\nat 1500ms move s0 to g2\n\
              at 2s crash n1\nat 2500ms restart n1\nat 3s crash n2\nat 3500ms restart n2\nat 4s crash n3\nat 4500ms restart n3\n\
              end 14s\nexpect linearizable\nexpect available > 95%\n{then}\n"
         ))
     };
-    for (seed, way) in (1..).zip(["catch-up", "atomic-slot", "catch-up, forward"]) {
-        day(seed, way, "expect shard-moves = 0\nexpect failed = 0");
+    for (seed, strategy) in (1..).zip(["catch-up", "atomic-slot", "catch-up, forward"]) {
+        scenario(seed, strategy, "expect shard-moves = 0\nexpect failed = 0");
         // Once the migration completes, clients no longer need the source.
         let back = "at 7s restart n4 n5 n6\nat 10s crash n1 n2 n3\nexpect shard-moves = 1\nexpect failed = 0";
-        day(seed, way, back);
+        scenario(seed, strategy, back);
     }
 }
 
 /// The breaker of the new owner is open, and no scan needs that group.
 #[test]
-fn a_scan_is_not_spared_for_a_group_that_serves_nothing_yet() {
-    held(
+fn scan_ignores_breaker_of_unneeded_group() {
+    run_checked(
         "seed 1\nnetwork latency 1ms..3ms\nload 100 keys \"k{n3}\"\n\
          shards 6 machines, 2 groups, 1 shard, moves catch-up, timeout 100ms, deadline 2s, breaker 2\n\
          traffic c: 60/s, 100% scan, keys uniform of 100, 5 clients\nat 1s crash n4 n5 n6\nat 1500ms move s0 to g2\n\
@@ -107,30 +108,30 @@ fn a_scan_is_not_spared_for_a_group_that_serves_nothing_yet() {
 }
 
 #[test]
-fn an_owner_of_long_ago_does_not_keep_a_client_from_the_one_that_serves() {
-    let day = |way: &str, then: &str| {
-        held(&format!(
+fn stale_fallback_does_not_block_client() {
+    let scenario = |strategy: &str, then: &str| {
+        run_checked(&format!(
             "seed 1\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n\
-             shards 3 machines, 3 groups, 1 shard, 1 replica, moves {way}, timeout 100ms, deadline 2s\n\
+             shards 3 machines, 3 groups, 1 shard, 1 replica, moves {strategy}, timeout 100ms, deadline 2s\n\
              traffic c: 20/s, 50% get 50% put, keys uniform of 100, 2 clients\nat 500ms move s0 to g2\n{then}\n\
              end 8s\nexpect linearizable\nexpect shard-moves = 1\nexpect failed = 0\n"
         ))
     };
     // Requests forwarded by the first owner are lost.
-    day("catch-up, forward", "at 2s cut n1 | n2\nat 3s crash n2\nat 3500ms restart n2");
+    scenario("catch-up, forward", "at 2s cut n1 | n2\nat 3s crash n2\nat 3500ms restart n2");
     // Only the second owner is up.
-    day(
+    scenario(
         "catch-up",
         "at 2s crash n1 n3\nat 2500ms move s0 to g3\nat 3s crash n2\nat 3500ms restart n2",
     );
 }
 
 #[test]
-fn a_copy_in_the_dark_keeps_to_its_limit_and_stands_still_when_told() {
-    let moved = |orders: &str, dark: &str| {
-        held(&format!(
+fn stop_copy_obeys_throttle_and_pause() {
+    let moved = |commands: &str, downtime: &str| {
+        run_checked(&format!(
             "network latency 1ms, bandwidth 2MB/s\nshards 6 machines, 2 groups, 2 shards, snapshot every 10MB, moves stop-copy\n\
-             load 200 keys, values 2kB\nat 1s move s0 to g2\n{orders}end 5s\nexpect shard-moves = 1\nexpect dark-time {dark}\n"
+             load 200 keys, values 2kB\nat 1s move s0 to g2\n{commands}end 5s\nexpect shard-moves = 1\nexpect dark-time {downtime}\n"
         ));
     };
     moved("", "< 500ms");
@@ -144,9 +145,9 @@ fn a_copy_in_the_dark_keeps_to_its_limit_and_stands_still_when_told() {
 /// As one chunk, the deduplication table would starve the target's heartbeats on every attempt.
 #[test]
 fn a_shard_with_a_thousand_clients_moves_over_a_slow_wire() {
-    for way in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot, pairs 30%"] {
-        held(&format!(
-            "network latency 5ms, bandwidth 50kB/s\nshards 6 machines, 2 groups, 1 shard, moves {way}\nload 20 keys\n\
+    for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot, pairs 30%"] {
+        run_checked(&format!(
+            "network latency 5ms, bandwidth 50kB/s\nshards 6 machines, 2 groups, 1 shard, moves {strategy}\nload 20 keys\n\
              at 500ms traffic t: 100/s, 100% put, values 10B, 1000 clients\nat 30s quiet t\nat 31s move s0 to g2\nend 50s\n\
              expect shard-moves = 1\nexpect shard-bytes > 15kB\nexpect settled\n"
         ));
@@ -154,8 +155,8 @@ fn a_shard_with_a_thousand_clients_moves_over_a_slow_wire() {
 }
 
 #[test]
-fn clients_that_move_in_pieces_do_nothing_twice_on_a_bad_day() {
-    let day = |seed| {
+fn chunked_dedup_table_survives_faults() {
+    let scenario = |seed| {
         format!(
             "seed {seed}\n\
              network latency 1ms..3ms, loss 5%\n\
@@ -176,18 +177,19 @@ fn clients_that_move_in_pieces_do_nothing_twice_on_a_bad_day() {
         )
     };
     for seed in 1..=4 {
-        let session = held(&day(seed));
+        let session = run_checked(&scenario(seed));
         assert!(events(&session).iter().any(|it| it.text.contains("knows of its clients")));
     }
     assert!(
-        (1..=4).any(|seed| !violations(&run(LABS, &(day(seed) + "bug lose-dedup"))).is_empty())
+        (1..=4)
+            .any(|seed| !violations(&run(LABS, &(scenario(seed) + "bug lose-dedup"))).is_empty())
     );
 }
 
 #[test]
-fn a_dual_write_that_comes_late_holds_up_no_piece_of_clients() {
+fn late_dual_write_does_not_block_client_chunks() {
     for seed in [1, 5] {
-        held(&format!(
+        run_checked(&format!(
             "seed {seed}\nnetwork latency 1ms..10ms\nshards 3 machines, 2 groups, 1 shard, moves dual-write\n\
              traffic a: 1000/s, 100% get, 1000 clients\nat 3s quiet a\ntraffic b: 1000/s, 100% get, 1000 clients\nat 3s quiet b\n\
              at 3s traffic c: 30/s, 100% put, keys uniform of 20, values 10B, 50 clients\nat 4s move s0 to g2\nend 5s\n\
@@ -197,8 +199,8 @@ fn a_dual_write_that_comes_late_holds_up_no_piece_of_clients() {
 }
 
 #[test]
-fn a_piece_that_nobody_answers_does_not_use_up_the_limit() {
-    held(
+fn unacked_chunk_does_not_starve_others() {
+    run_checked(
         "shards 3 machines, 3 groups, 6 shards, 1 replica\nload 18 keys, values 6kB\nat 500ms throttle-moves 1kB/s\n\
          at 900ms crash n2\nat 1s move s0 to g2\nat 2s move s1 to g3\nend 90s\nexpect shard-moves = 1",
     );
@@ -206,8 +208,8 @@ fn a_piece_that_nobody_answers_does_not_use_up_the_limit() {
 
 /// The final chunk of s1 is not acknowledged until s2 arrives, so g2's leader appears down.
 #[test]
-fn a_piece_that_waits_for_the_limit_goes_to_the_leader_that_was_named() {
-    held(
+fn throttled_chunk_follows_leader_hint() {
+    run_checked(
         "seed 96\nnetwork latency 1ms..30ms, loss 2%\nshards 9 machines, 3 groups, 3 shards\nload 9 keys, values 6kB\n\
          at 500ms throttle-moves 15kB/s\nat 1s move s0 to g1\nat 1200ms move s1 to g1\nat 1400ms move s2 to g1\nat 1600ms move s0 to g2\n\
          at 1800ms move s2 to g2\nat 2s move s0 to g2\nat 2200ms move s1 to g2\nat 2400ms move s1 to g1\nend 60s\nexpect settled",
@@ -215,40 +217,43 @@ fn a_piece_that_waits_for_the_limit_goes_to_the_leader_that_was_named() {
 }
 
 #[test]
-fn a_leader_that_is_cut_off_is_an_outage() {
+fn partitioned_leader_counts_as_outage() {
     let load = "load 100 keys\ntraffic c: 50/s, 100% put, 20 clients\nend 6s";
     let alone =
         format!("shards 3 machines, 3 groups, 3 shards, 1 replica\n{load}\nat 2s cut n3 | others");
-    held(&format!("{alone}\nexpect write-outage = 4s\nexpect unserved = 1\nexpect keys-hit > 20%"));
-    held(&format!(
+    run_checked(&format!(
+        "{alone}\nexpect write-outage = 4s\nexpect unserved = 1\nexpect keys-hit > 20%"
+    ));
+    run_checked(&format!(
         "{alone}\nat 4s heal\nexpect write-outage = 2s\nexpect unserved = 0\nexpect hit-directly > 1%"
     ));
     for (cut, outage) in [("g1.leader | others", "in 100ms..1s"), ("n4 | others", "= 0ms")] {
-        held(&format!(
+        run_checked(&format!(
             "shards 3 machines, 1 group\n{load}\nat 2s cut {cut}\nexpect write-outage {outage}\nexpect unserved = 0"
         ));
     }
 }
 
 #[test]
-fn keys_that_are_still_dark_count() {
+fn key_downtime_includes_open_waits() {
     let text = "shards 3 machines, 2 groups, 2 shards\nload 400 keys, values 1kB\ntraffic c: 50/s, 100% get\n\
                 at 500ms throttle-moves 10kB/s\nat 1s move s0 to g2\nend 5s\nexpect shard-moves = 0";
-    for (more, dark) in [("", "in 3s..4s"), ("at 2s cancel-move s0", "in 500ms..1500ms")] {
-        let session = held(&format!("{text}\n{more}\nexpect key-dark {dark}"));
+    for (extra, downtime) in [("", "in 3s..4s"), ("at 2s cancel-move s0", "in 500ms..1500ms")] {
+        let session = run_checked(&format!("{text}\n{extra}\nexpect key-dark {downtime}"));
         assert_eq!(session.verdicts()[1].holds, Some(true));
     }
 }
 
 /// One of three groups has two of four regions, whichever moves.
 #[test]
-fn under_an_even_load_regions_come_to_rest() {
-    let session = held(
+fn balancer_converges_under_uniform_load() {
+    let session = run_checked(
         "shards 3 machines, 3 groups, 4 regions, balance load\nload 400 keys \"u{n4}\"\n\
          traffic c: 300/s, 100% get, keys uniform of 400, 20 clients\nend 60s\nexpect group-load > 1.3",
     );
-    let counts = session.views::<Process>().find_map(|it| it.counts()).expect("there is a store");
-    assert!(counts.moves.iter().all(|it| it.decided < Time(15_000_000)), "{:?}", counts.moves);
+    let metrics =
+        session.views::<Process>().find_map(|it| it.lab_metrics()).expect("there is a store");
+    assert!(metrics.moves.iter().all(|it| it.decided_at < Time(15_000_000)), "{:?}", metrics.moves);
 }
 
 #[test]
@@ -265,7 +270,7 @@ fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
         let events = events(&session);
         let refused = events.iter().filter(|it| it.text.contains("that shard is not served here"));
         let refused = refused
-            .filter(|it| matches!(it.what, shardlab_runtime::session::What::Sent(_)))
+            .filter(|it| matches!(it.category, shardlab_runtime::session::EventCategory::Sent(_)))
             .count() as i64;
         assert_eq!(metric_millionths(&session, "turned-away"), refused * 1_000_000);
         all += refused;
@@ -275,11 +280,11 @@ fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
 
 #[test]
 fn no_call_is_refused_where_calls_are_forwarded() {
-    for way in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
-        held(&(a_move(1, way) + "expect turned-away > 0\n"));
+    for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
+        run_checked(&(migration_scenario(1, strategy) + "expect turned-away > 0\n"));
         // No request timed out either.
-        let more = "expect turned-away = 0\nexpect forwarded > 0\nexpect retries = 0\n";
-        held(&(a_move(1, &format!("{way}, forward")) + more));
+        let extra = "expect turned-away = 0\nexpect forwarded > 0\nexpect retries = 0\n";
+        run_checked(&(migration_scenario(1, &format!("{strategy}, forward")) + extra));
     }
 }
 
@@ -287,70 +292,77 @@ fn no_call_is_refused_where_calls_are_forwarded() {
 /// measurement.
 #[test]
 fn groups_that_do_not_move_lose_less_than_a_twentieth_of_their_throughput() {
-    let done = |more: &str| {
-        let session = held(&format!(
+    let done = |extra: &str| {
+        let session = run_checked(&format!(
             "network latency 1ms..3ms, bandwidth 100MB/s\nnode message 20us, entry 2us\n\
              shards 3 machines, 5 groups, 5 shards, snapshot every 100MB, moves catch-up\nload 5000 keys, values 4kB\n\
-             at 500ms traffic c: closed, 50% get 50% put, keys uniform of 500, values 50B, 50 clients\n{more}end 2s\n"
+             at 500ms traffic c: closed, 50% get 50% put, keys uniform of 500, values 50B, 50 clients\n{extra}end 2s\n"
         ));
-        let counts =
-            session.views::<Process>().find_map(|it| it.counts()).expect("there is a store");
-        let at_rest = counts.heat.since(Time(1_000_000)).filter(|(shard, _)| shard.0 >= 2);
-        at_rest.map(|(_, count)| count.answered).sum::<u32>()
+        let metrics =
+            session.views::<Process>().find_map(|it| it.lab_metrics()).expect("there is a store");
+        let at_rest = metrics.heat.since(Time(1_000_000)).filter(|(shard, _)| shard.0 >= 2);
+        at_rest.map(|(_, count)| count.completed).sum::<u32>()
     };
-    let (calm, moving) = (done(""), done("at 600ms move s0 to g2\nexpect migration-rate > 2MB\n"));
-    println!("{calm} operations without the move, {moving} with it");
-    assert!(calm > 2_000 && moving * 100 >= calm * 95);
+    let (baseline, moving) =
+        (done(""), done("at 600ms move s0 to g2\nexpect migration-rate > 2MB\n"));
+    println!("{baseline} operations without the move, {moving} with it");
+    assert!(baseline > 2_000 && moving * 100 >= baseline * 95);
 }
 
 #[test]
 fn the_heat_map_has_all_the_time_that_machines_worked() {
     for parts in ["4 shards", "4 regions"] {
-        let session = held(&format!(
+        let session = run_checked(&format!(
             "node message 30us\nshards 3 machines, 2 groups, {parts}\nload 60 keys\n\
              at 1s traffic c: 200/s, 50% get 50% put, keys zipf 1.2, 8 clients\nat 1500ms move s0 to g2\nend 2s"
         ));
         let view = session.views::<Process>().next().expect("there is a store");
-        let map = Map::now(view, (8, 4), None).expect("there is a map");
+        let map = HeatMap::build(view, (8, 4), None).expect("there is a map");
         let rows = map
             .rows
             .iter()
-            .map(|row| row.counts.iter().copied().fold(Count::default(), Count::and));
-        let rows: Vec<Count> = rows.collect();
-        let most = |of: fn(&Count) -> u64| (0..rows.len()).max_by_key(|at| of(&rows[*at]));
-        assert_eq!(most(|it| it.worked.0), most(|it| u64::from(it.reads + it.writes)), "{parts}");
-        let all = rows.iter().fold(map.overhead, |all, it| all + it.worked);
+            .map(|row| row.counts.iter().copied().fold(HeatCell::default(), HeatCell::combine));
+        let rows: Vec<HeatCell> = rows.collect();
+        let argmax = |of: fn(&HeatCell) -> u64| (0..rows.len()).max_by_key(|at| of(&rows[*at]));
+        assert_eq!(
+            argmax(|it| it.service_time.0),
+            argmax(|it| u64::from(it.reads + it.writes)),
+            "{parts}"
+        );
+        let all = rows.iter().fold(map.overhead, |all, it| all + it.service_time);
         let is_worked_on =
-            |it: &EventFact| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.place);
+            |it: &EventView| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.node_name);
         let messages = events(&session).into_iter().filter(is_worked_on).count() as u64;
-        assert_eq!(all, Span(30 * messages), "{parts}");
-        assert!(Span::ZERO < map.overhead && map.overhead < all, "{parts}");
+        assert_eq!(all, Duration(30 * messages), "{parts}");
+        assert!(Duration::ZERO < map.overhead && map.overhead < all, "{parts}");
     }
 }
 
 #[test]
-fn a_read_of_the_past_is_not_stale_and_one_that_is_refused_has_failed() {
+fn classifies_historical_and_rejected_reads() {
     let store = "network latency 1ms..3ms\nshards 3 machines, 2 groups, 2 regions, balance off, versions 3s\n\
                  at 1s c1: put a 10\nat 2s c1: put a 40\nend 9s\n";
-    held(&format!(
+    run_checked(&format!(
         "{store}at 3500ms c2: get a by snapshot 2s ago\nat 3600ms c2: scan a 5 by snapshot 2s ago\nat 4s c2: get a\n\
          expect true-past\nexpect wrong = 0\nexpect linearizable\nexpect staleness-max > 1s\n"
     ));
-    held(&format!(
+    run_checked(&format!(
         "{store}skew c3 2s\nat 3s c3: get a by snapshot\nat 8s c2: get a by snapshot 6500ms ago\n\
          expect failed = 2\nexpect available = 50%\n"
     ));
     let session =
-        held(&format!("{store}at 3s c2: get a by snapshot 2s ago\nexpect linearizable\n"));
+        run_checked(&format!("{store}at 3s c2: get a by snapshot 2s ago\nexpect linearizable\n"));
     assert!(session.verdicts()[0].reason.contains("leaves out 1 read of the past"));
     // A current-time snapshot on a slow clock does miss a write.
-    held(&format!("{store}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect wrong = 1\n"));
+    run_checked(&format!(
+        "{store}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect wrong = 1\n"
+    ));
 }
 
 #[test]
-fn a_scan_of_a_snapshot_finds_one_moment_in_two_groups() {
+fn snapshot_scan_is_consistent_across_groups() {
     let text = include_str!("../../../../../static/scenarios/shards/region-versions.lab");
-    let session = held(text);
+    let session = run_checked(text);
     let found = events(&session).into_iter().filter(|it| it.text.contains(" as of 1.5"));
     let groups: Vec<String> = found.map(|it| it.text).collect();
     assert!(
@@ -364,19 +376,19 @@ fn a_scan_of_a_snapshot_finds_one_moment_in_two_groups() {
 
 #[test]
 fn old_versions_count_for_the_size_of_a_region() {
-    let text = |more: &str| {
+    let text = |extra: &str| {
         format!(
-            "shards 3 machines, 2 groups, 1 region, split-size 8kB, split-load 1000/s{more}\nload 20 keys, values 100B\n\
+            "shards 3 machines, 2 groups, 1 region, split-size 8kB, split-load 1000/s{extra}\nload 20 keys, values 100B\n\
              traffic c: 100/s, 100% put, values 100B, 4 clients\nend 3s\nexpect linearizable\n"
         )
     };
-    held(&(text("") + "expect region-cuts = 0"));
-    held(&(text(", versions 2s") + "expect region-cuts > 0"));
+    run_checked(&(text("") + "expect region-cuts = 0"));
+    run_checked(&(text(", versions 2s") + "expect region-cuts > 0"));
 }
 
 #[test]
 fn replicas_stay_in_three_racks_while_they_are_spread_repaired_and_drained() {
-    let session = held(
+    let session = run_checked(
         "network latency 1ms..3ms\nshards 9 machines, 1 group, 1 region, split-load 40/s, balance apart\n\
          rack r1: n1 n2 n3\nrack r2: n4 n5 n6\nrack r3: n7 n8 n9\nload 200 keys\ntraffic c: 120/s, 10 clients\n\
          at 10s drain n1\nat 14s crash n4\nend 26s\nexpect linearizable\nexpect group-count > 2\nexpect replica-moves > 1\n",
@@ -397,43 +409,46 @@ fn a_machine_that_cannot_be_drained_says_why_until_another_one_comes() {
     let store = |session: &Session| {
         session.views::<Process>().find_map(fact::store).expect("there is a store")
     };
-    let stuck = store(&held(&format!("{text}end 8s\nexpect not settled\n")));
+    let stuck = store(&run_checked(&format!("{text}end 8s\nexpect not settled\n")));
     assert!(
         stuck.reasons.iter().any(|it| it.contains("no other machine can take it")),
         "{stuck:?}"
     );
-    let mended = store(&held(&format!("{text}at 4s join n7\nend 12s\nexpect settled\n")));
-    let takes_part = |name: &str| mended.groups.iter().any(|it| it.name == name && it.takes_part);
-    assert!(!mended.machines[0].replicas.iter().any(|it| takes_part(&it.group)), "{mended:?}");
+    let recovered = store(&run_checked(&format!("{text}at 4s join n7\nend 12s\nexpect settled\n")));
+    let takes_part = |name: &str| recovered.groups.iter().any(|it| it.name == name && it.is_member);
+    assert!(
+        !recovered.machines[0].replicas.iter().any(|it| takes_part(&it.group)),
+        "{recovered:?}"
+    );
     let refused = Session::open(LABS, "shards 3 machines\nat 1s drain n1\n").diagnostics();
     assert!(refused.iter().any(|it| it.message.contains("balance apart")), "{refused:?}");
 }
 
 #[test]
 fn a_machine_is_drained_when_its_replicas_are_gone_and_waits_for_no_other_group() {
-    held(
+    run_checked(
         "shards 2 machines, 1 group, 1 region, 1 replica, balance apart\nat 2s drain n1\nat 2100ms crash n2\nend 9s\nexpect not settled",
     );
-    held(
+    run_checked(
         "shards 6 machines, 2 groups, 2 shards, balance apart\nat 2s crash n4 n5\nat 3s drain n1\nend 6s\nexpect replica-moves = 1",
     );
 }
 
 #[test]
-fn replicas_that_had_to_come_together_part_again_and_none_comes_to_a_drained_machine() {
+fn restores_diversity_and_avoids_drained_nodes() {
     let store = "shards 6 machines, 1 group, 1 region, balance apart\nrack r1: n1 n2\nrack r2: n3 n4\nrack r3: n5 n6\n\
                  at 2s drain n1\nat 2s drain n2\n";
-    held(&format!(
+    run_checked(&format!(
         "{store}at 5s undrain n2\nat 10s crash r2\nend 12s\nexpect unserved = 0\nexpect replica-moves = 2"
     ));
-    let all = configurations(&held(&format!("{store}at 5s join g2\nend 6s")));
+    let all = configurations(&run_checked(&format!("{store}at 5s join g2\nend 6s")));
     let mut joined = all.iter().flat_map(|it| &it.groups[1..]).peekable();
     assert!(joined.peek().is_some() && joined.all(|it| it.machines.iter().all(|node| node.0 > 1)));
 }
 
 #[test]
 fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
-    held(
+    run_checked(
         "shards 3 machines, 1 region, balance off, versions 3s\nskew c2 60s\nat 1s c1: put x old\nat 2s c2: get x by snapshot\n\
          at 3s c1: put x new\nat 4s c1: get x by snapshot\nend 5s\nexpect true-past\nexpect linearizable",
     );
@@ -447,19 +462,19 @@ fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
 #[test]
 fn a_what_if_differs_at_the_first_envelope_with_another_content() {
     let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";
-    let session = held(text);
-    let mut comparison = Comparison::new(&session, &format!("{text}bug lose-dedup\n"));
+    let session = run_checked(text);
+    let mut comparison = TraceDiff::new(&session, &format!("{text}bug lose-dedup\n"));
     let found = std::iter::repeat_with(|| comparison.step(&session, 10_000))
-        .find(|it| !matches!(it, Compared::SoFar(_)));
-    let Some(Compared::Differs(first)) = found else { panic!("{found:?}") };
+        .find(|it| !matches!(it, TraceDiffStatus::InProgress(_)));
+    let Some(TraceDiffStatus::Diverged(first)) = found else { panic!("{found:?}") };
     assert_eq!(first.here, first.there);
     assert!(first.here.as_ref().is_some_and(|it| it.text.contains("append: g1")), "{first:?}");
 }
 
 #[test]
-fn a_lost_piece_does_not_slow_the_rest_of_a_far_move() {
+fn chunk_size_recovers_after_loss() {
     for seed in 1..=8 {
-        held(&format!(
+        run_checked(&format!(
             "seed {seed}\nnetwork latency 20ms, loss 2%\nshards 6 machines, 2 groups, 2 shards\nload 2000 keys, values 500B\n\
              at 3s move s0 to g2\nend 8s\nexpect settled\nexpect dark-time < 3s"
         ));
@@ -467,8 +482,8 @@ fn a_lost_piece_does_not_slow_the_rest_of_a_far_move() {
 }
 
 #[test]
-fn a_move_ends_where_answers_take_longer_than_is_waited_at_first() {
-    held(
+fn migration_completes_when_rtt_exceeds_initial_timeout() {
+    run_checked(
         "network latency 70ms\nshards 6 machines, 2 groups, 2 shards\nload 2000 keys, values 1kB\n\
          at 2s move s0 to g2\nend 30s\nexpect settled\nexpect shard-moves = 1",
     );

@@ -4,13 +4,13 @@ use std::fmt::Write;
 
 use shardlab_base::Rng;
 use shardlab_lab_shards::Process;
-use shardlab_lab_shards::heat::{Count, Map, operations};
+use shardlab_lab_shards::heat::{HeatCell, HeatMap, operations};
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{bugs, counters, run_headless, scale, sweep, violations};
 
 use crate::LABS;
 
-const DAY: &str = "\
+const TEMPLATE: &str = "\
 network  latency 1ms..3ms
 traffic  c: 60/s, 45% get 25% put 10% cas 20% append, keys uniform of 12, 5 clients
 nemesis  MIX, every 300ms..1500ms, lasting 200ms..2s, from 1s, until 15s
@@ -31,7 +31,7 @@ const STORES: [(&str, u64, u64); 5] = [
     ("shards 3 machines, 3 groups, 9 shards, 1 replica, 1 controller", 3, 9),
 ];
 
-const MIXES: [&str; 5] = [
+const FAULT_MIXES: [&str; 5] = [
     "crash blackout pause cut one-way lose duplicate reorder slow skew tear double join leave",
     "wipe crash cut join leave",
     "mix",
@@ -39,12 +39,12 @@ const MIXES: [&str; 5] = [
     "lose duplicate reorder double",
 ];
 
-const WAYS: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
+const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
 /// Suffix that enables verification despite a planted bug.
-const CURED: &str = "# verified\n";
+const FORCE_VERIFY: &str = "# verified\n";
 
-fn orders(seed: u64, groups: u64, shards: u64) -> String {
+fn random_commands(seed: u64, groups: u64, shards: u64) -> String {
     let mut rng = Rng::derive(seed, 0x7368);
     let (mut text, mut at) = (String::new(), 1_000);
     // A scenario must introduce a group before removing it.
@@ -56,14 +56,14 @@ fn orders(seed: u64, groups: u64, shards: u64) -> String {
         at += rng.between(20, 1_500);
         let group = rng.between(1, groups + 2);
         let shard = rng.below(shards);
-        let order = match rng.below(4) {
+        let command = match rng.below(4) {
             0 => format!("join g{group}"),
             1 => format!("leave g{group}"),
             _ => format!("move s{shard} to g{group}"),
         };
-        writeln!(text, "at {at}ms {order}").expect("a string takes it");
-        if order.starts_with("move") {
-            text += &second_thoughts(&mut rng, at, shard);
+        writeln!(text, "at {at}ms {command}").expect("a string takes it");
+        if command.starts_with("move") {
+            text += &random_intervention(&mut rng, at, shard);
         }
     }
     // Resume again at the end: commands are lost while all controllers are down.
@@ -76,7 +76,7 @@ fn orders(seed: u64, groups: u64, shards: u64) -> String {
 }
 
 /// Sometimes cancels, pauses or throttles a migration.
-fn second_thoughts(rng: &mut Rng, at: u64, shard: u64) -> String {
+fn random_intervention(rng: &mut Rng, at: u64, shard: u64) -> String {
     let soon = at + rng.between(1, 80);
     let later = soon + rng.between(50, 900);
     match rng.below(8) {
@@ -91,35 +91,35 @@ fn second_thoughts(rng: &mut Rng, at: u64, shard: u64) -> String {
     }
 }
 
-fn day(seed: u64, more: &str) -> String {
+fn scenario(seed: u64, extra: &str) -> String {
     let (store, groups, shards) = STORES[(seed % STORES.len() as u64) as usize];
-    let mix = MIXES[(seed / STORES.len() as u64 % MIXES.len() as u64) as usize];
+    let mix = FAULT_MIXES[(seed / STORES.len() as u64 % FAULT_MIXES.len() as u64) as usize];
     // Vary the strategy independently of cluster and faults.
-    let way = WAYS[((seed + seed / 5 + seed / 25) % WAYS.len() as u64) as usize];
-    let day = DAY.replace("MIX", mix);
+    let strategy = STRATEGIES[((seed + seed / 5 + seed / 25) % STRATEGIES.len() as u64) as usize];
+    let scenario = TEMPLATE.replace("MIX", mix);
     // Verification would mask planted bugs.
-    let verify = if more.is_empty() && seed.is_multiple_of(2) || more.ends_with(CURED) {
+    let verify = if extra.is_empty() && seed.is_multiple_of(2) || extra.ends_with(FORCE_VERIFY) {
         ", verify"
     } else {
         ""
     };
-    let forward = if more.is_empty() && seed.is_multiple_of(3) { ", forward" } else { "" };
+    let forward = if extra.is_empty() && seed.is_multiple_of(3) { ", forward" } else { "" };
     format!(
-        "seed {seed}\n{store}, moves {way}{verify}{forward}\n{more}{day}{}",
-        orders(seed, groups, shards)
+        "seed {seed}\n{store}, moves {strategy}{verify}{forward}\n{extra}{scenario}{}",
+        random_commands(seed, groups, shards)
     )
 }
 
-fn play(seed: u64, more: &str) -> ([u64; 5], Vec<String>) {
-    let session = run_headless(LABS, &day(seed, more));
+fn run_seed(seed: u64, extra: &str) -> ([u64; 5], Vec<String>) {
+    let session = run_headless(LABS, &scenario(seed, extra));
     let names = ["shard-moves", "operations", "cancelled-moves", "verified-moves", "bad-copies"];
     (counters(&session, names), violations(&session))
 }
 
 #[test]
-fn whatever_the_seed_nothing_is_lost_and_nothing_left_behind() {
+fn migrations_neither_lose_nor_leak_data() {
     let seeds = scale::seeds(8, 1..=100);
-    let [moves, operations, cancelled, verified, bad] = sweep(&seeds, |seed| play(seed, ""));
+    let [moves, operations, cancelled, verified, bad] = sweep(&seeds, |seed| run_seed(seed, ""));
     assert_eq!(bad, 0, "copies differed from their source");
     if !scale::is_replay() {
         let runs = seeds.len() as u64;
@@ -130,8 +130,8 @@ fn whatever_the_seed_nothing_is_lost_and_nothing_left_behind() {
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
-fn each_mistake_is_found() {
-    let mistakes = [
+fn finds_each_planted_bug() {
+    let bug_names = [
         "serve-early",
         "keep-serving",
         "lose-dedup",
@@ -140,29 +140,34 @@ fn each_mistake_is_found() {
         "early-double",
         "cut-stream",
     ];
-    for mistake in mistakes {
+    for bug_name in bug_names {
         // This bug needs a lost reply just before a migration: about 1% of runs without extra loss.
-        let weather = if mistake == "lose-dedup" { "network loss 5%\n" } else { "\n" };
-        let bug = format!("bug {mistake}\n{weather}");
-        let found = (1..=120).find(|seed| !play(*seed, &bug).1.is_empty());
-        println!("{mistake}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 120 days"));
-        assert_eq!(play(seed, weather).1, Vec::<String>::new(), "the day fails without {mistake}");
-        bugs::assert_shrinks_when_soaking(LABS, &day(seed, &bug));
+        let faults = if bug_name == "lose-dedup" { "network loss 5%\n" } else { "\n" };
+        let bug = format!("bug {bug_name}\n{faults}");
+        let found = (1..=120).find(|seed| !run_seed(*seed, &bug).1.is_empty());
+        println!("{bug_name}: found with seed {found:?}");
+        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 120 days"));
+        assert_eq!(
+            run_seed(seed, faults).1,
+            Vec::<String>::new(),
+            "the day fails without {bug_name}"
+        );
+        bugs::assert_shrinks_when_soaking(LABS, &scenario(seed, &bug));
     }
 }
 
 #[test]
-fn what_a_migration_loses_is_copied_again_if_copies_are_verified() {
-    for (mistake, way) in [("early-double", "dual-write"), ("cut-stream", "atomic-slot")] {
-        let bug = format!("bug {mistake}\n{CURED}");
-        let mut days =
-            (1..=120).filter(|seed| day(*seed, "").contains(way)).map(|seed| play(seed, &bug));
-        let cured = days.find(|(counts, broken)| {
-            assert!(broken.is_empty(), "{mistake}: {broken:?}");
+fn verification_repairs_lossy_migration() {
+    for (bug_name, strategy) in [("early-double", "dual-write"), ("cut-stream", "atomic-slot")] {
+        let bug = format!("bug {bug_name}\n{FORCE_VERIFY}");
+        let mut runs = (1..=120)
+            .filter(|seed| scenario(*seed, "").contains(strategy))
+            .map(|seed| run_seed(seed, &bug));
+        let repaired = runs.find(|(counts, violated)| {
+            assert!(violated.is_empty(), "{bug_name}: {violated:?}");
             counts[4] > 0
         });
-        assert!(cured.is_some(), "{mistake} never spoiled a copy");
+        assert!(repaired.is_some(), "{bug_name} never spoiled a copy");
     }
 }
 
@@ -179,28 +184,29 @@ fn the_cells_of_a_heat_map_have_the_operations_that_they_count() {
         );
         session.seek(session.end());
         let view = session.views::<Process>().next().expect("there is a store");
-        let sum = |map: &Map| {
+        let sum = |map: &HeatMap| {
             map.rows
                 .iter()
                 .flat_map(|row| &row.counts)
-                .fold(Count::default(), |all, it| all.and(*it))
+                .fold(HeatCell::default(), |all, it| all.combine(*it))
         };
-        let whole = Map::now(view, (8, 4), None).expect("there is a map");
+        let whole = HeatMap::build(view, (8, 4), None).expect("there is a map");
         let all = sum(&whole);
-        assert!(all.failed > 10 && all.answered > 100, "{parts}: {all:?}");
+        assert!(all.failed > 10 && all.completed > 100, "{parts}: {all:?}");
         let last = whole.columns() - 1;
-        let (mut closer, mut behind) = (Count::default(), 0);
+        let (mut zoomed, mut listed) = (HeatCell::default(), 0);
         for row in 0..whole.rows.len() {
             let area = whole.area([0, row], [last, row]).expect("it is on the map");
             assert_eq!(whole.cells(&area), [0..last + 1, row..row + 1]);
-            closer = closer.and(sum(&Map::now(view, (8, 4), Some(&area)).expect("there is a map")));
-            let slowest = session.story(|past| {
+            zoomed = zoomed
+                .combine(sum(&HeatMap::build(view, (8, 4), Some(&area)).expect("there is a map")));
+            let slowest = session.explain(|past| {
                 let found = operations(past, view, &area, 3);
-                behind += found.0;
+                listed += found.0;
                 found.1
             });
             assert!(slowest.len() == 3 && slowest[0].text.contains(" after "), "{slowest:?}");
         }
-        assert_eq!((closer, behind), (all, (all.answered + all.failed) as usize), "{parts}");
+        assert_eq!((zoomed, listed), (all, (all.completed + all.failed) as usize), "{parts}");
     }
 }

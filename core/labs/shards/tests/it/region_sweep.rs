@@ -8,7 +8,7 @@ use shardlab_testkit::{bugs, counters, run, run_headless, scale, sweep, violatio
 
 use crate::LABS;
 
-const DAY: &str = "\
+const TEMPLATE: &str = "\
 network  latency 1ms..3ms
 load     12 keys \"k{n2}\"
 traffic  c: 60/s, 45% get 25% put 10% cas 20% append, keys uniform of 12, 5 clients
@@ -28,105 +28,110 @@ const STORES: [&str; 4] = [
     "shards 3 machines, 3 groups, 3 regions, 1 replica, 1 controller, split-load 20/s",
 ];
 
-const MIXES: [&str; 3] = [
+const FAULT_MIXES: [&str; 3] = [
     "crash blackout pause cut one-way lose duplicate reorder slow skew tear double join leave",
     "crash tear pause cut",
     "lose duplicate reorder double",
 ];
 
-const WAYS: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
+const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
 
-fn orders(seed: u64) -> String {
+fn random_commands(seed: u64) -> String {
     let mut rng = Rng::derive(seed, 0x7267);
     let (mut text, mut at) = (String::new(), 1_000);
     while at < 13_000 {
         at += rng.between(20, 1_200);
         let (key, shard, group) = (rng.below(12), rng.below(8), rng.between(1, 2));
-        let order = match rng.below(8) {
+        let command = match rng.below(8) {
             0..3 => format!("split \"k{key:02}\""),
             3..5 => format!("merge \"k{key:02}\""),
             5 => format!("cancel-move s{shard}"),
             _ => format!("move s{shard} to g{group}"),
         };
-        writeln!(text, "at {at}ms {order}").expect("a string takes it");
+        writeln!(text, "at {at}ms {command}").expect("a string takes it");
     }
     text
 }
 
-pub(crate) fn day(seed: u64, more: &str) -> String {
+pub(crate) fn scenario(seed: u64, extra: &str) -> String {
     let store = STORES[(seed % STORES.len() as u64) as usize];
-    let mix = MIXES[(seed / STORES.len() as u64 % MIXES.len() as u64) as usize];
-    let way = WAYS[((seed + seed / 5) % WAYS.len() as u64) as usize];
-    format!("seed {seed}\n{store}, moves {way}\n{more}{}{}", DAY.replace("MIX", mix), orders(seed))
+    let mix = FAULT_MIXES[(seed / STORES.len() as u64 % FAULT_MIXES.len() as u64) as usize];
+    let strategy = STRATEGIES[((seed + seed / 5) % STRATEGIES.len() as u64) as usize];
+    format!(
+        "seed {seed}\n{store}, moves {strategy}\n{extra}{}{}",
+        TEMPLATE.replace("MIX", mix),
+        random_commands(seed)
+    )
 }
 
 /// Returns split, merge, move and operation counts, and the violations.
-fn play(seed: u64, more: &str) -> ([u64; 4], Vec<String>) {
-    played(&day(seed, more))
+fn run_seed(seed: u64, extra: &str) -> ([u64; 4], Vec<String>) {
+    run_scenario(&scenario(seed, extra))
 }
 
-fn played(text: &str) -> ([u64; 4], Vec<String>) {
+fn run_scenario(text: &str) -> ([u64; 4], Vec<String>) {
     let session = run_headless(LABS, text);
-    let mut broken = violations(&session);
-    broken.extend((counters(&session, ["bad-copies"]) != [0]).then(|| "a copy differed".into()));
-    (counters(&session, ["region-cuts", "region-joins", "shard-moves", "operations"]), broken)
+    let mut violated = violations(&session);
+    violated.extend((counters(&session, ["bad-copies"]) != [0]).then(|| "a copy differed".into()));
+    (counters(&session, ["region-cuts", "region-joins", "shard-moves", "operations"]), violated)
 }
 
 #[test]
-fn whatever_the_seed_no_cut_loses_anything() {
+fn splits_and_merges_lose_no_data() {
     let seeds = scale::seeds(8, 1..=12);
-    let [splits, merges, moves, _] = sweep(&seeds, |seed| play(seed, ""));
+    let [splits, merges, moves, _] = sweep(&seeds, |seed| run_seed(seed, ""));
     let runs = seeds.len() as u64;
     assert!(scale::is_replay() || splits > runs && merges > runs / 2 && moves > runs);
 }
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
-fn each_mistake_about_regions_is_found() {
-    for mistake in ["split-forgets", "stale-route"] {
-        let bug = format!("bug {mistake}\n");
+fn finds_each_region_bug() {
+    for bug_name in ["split-forgets", "stale-route"] {
+        let bug = format!("bug {bug_name}\n");
         // Lower seeds find only one of the bugs.
-        let found = (30..=90).find(|seed| !play(*seed, &bug).1.is_empty());
-        println!("{mistake}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 60 days"));
-        bugs::assert_shrinks_when_soaking(LABS, &day(seed, &bug));
+        let found = (30..=90).find(|seed| !run_seed(*seed, &bug).1.is_empty());
+        println!("{bug_name}: found with seed {found:?}");
+        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 60 days"));
+        bugs::assert_shrinks_when_soaking(LABS, &scenario(seed, &bug));
     }
 }
 
 /// Adds snapshot reads, scans and clock skew.
-pub(crate) fn day_with_versions(seed: u64, more: &str) -> String {
-    let (ago, verify) = ([0, 300, 900][(seed % 7 % 3) as usize], more.is_empty() && seed % 11 < 5);
+pub(crate) fn mvcc_scenario(seed: u64, extra: &str) -> String {
+    let (ago, verify) = ([0, 300, 900][(seed % 7 % 3) as usize], extra.is_empty() && seed % 11 < 5);
     let options = format!(
         ", versions 1s, reads snapshot {ago}ms ago{}{}, moves",
         if verify { ", verify" } else { "" },
         if seed % 13 < 6 { ", forward" } else { "" }
     );
-    let text = day(seed, more).replace(", moves", &options).replace("45% get", "30% get 15% scan");
+    let text =
+        scenario(seed, extra).replace(", moves", &options).replace("45% get", "30% get 15% scan");
     text.replace("linearizable", "true-past").replace("500B", "3kB")
         + "skew n1 -400ms\nskew c1 300ms\n"
 }
 
 #[test]
-fn whatever_the_seed_a_snapshot_has_what_was_there() {
-    let totals = sweep(&scale::seeds(8, 1..=12), |seed| played(&day_with_versions(seed, "")));
+fn snapshots_are_consistent() {
+    let totals = sweep(&scale::seeds(8, 1..=12), |seed| run_scenario(&mvcc_scenario(seed, "")));
     assert!(scale::is_replay() || totals.iter().all(|total| *total > 5));
 }
 
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
-fn each_mistake_about_versions_is_found() {
-    for mistake in ["lose-versions", "forget-reads", "split-unseals"] {
-        let text = |seed| day_with_versions(seed, &format!("bug {mistake}\n"));
-        let found =
-            (1..=60).find(|seed| played(&text(*seed)).1.iter().any(|it| it.contains("true-past")));
-        println!("{mistake}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{mistake} was not found in 60 days"));
+fn finds_each_mvcc_bug() {
+    for bug_name in ["lose-versions", "forget-reads", "split-unseals"] {
+        let text = |seed| mvcc_scenario(seed, &format!("bug {bug_name}\n"));
+        let found = (1..=60)
+            .find(|seed| run_scenario(&text(*seed)).1.iter().any(|it| it.contains("true-past")));
+        println!("{bug_name}: found with seed {found:?}");
+        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 60 days"));
         bugs::assert_shrinks_when_soaking(LABS, &text(seed));
     }
 }
 
 /// Half of a region comes back to its old owner, which may not have deleted the whole by then.
-const BACK: &str = "\
+const RETURNING_HALF: &str = "\
 network  latency 1ms..3ms
 shards   6 machines, 2 groups, 1 region, balance off, poll 20ms, timeout 100ms
 load     10 keys \"k{n2}\"
@@ -144,12 +149,12 @@ expect   settled
 ";
 
 #[test]
-fn what_comes_back_in_another_region_is_not_lost() {
-    sweep(&scale::seeds(8, 1..=40), |seed| played(&format!("seed {seed}\n{BACK}")));
+fn returning_half_is_not_lost() {
+    sweep(&scale::seeds(8, 1..=40), |seed| run_scenario(&format!("seed {seed}\n{RETURNING_HALF}")));
 }
 
 /// A region with a paused migration is merged away and can no longer be resumed.
-const STILL: &str = "\
+const PAUSED_MERGE: &str = "\
 network  latency 1ms..3ms
 shards   3 machines, 2 groups, 1 region, balance off
 load     10 keys \"k{n2}\"
@@ -165,43 +170,46 @@ expect   settled
 ";
 
 #[test]
-fn a_region_that_stands_still_can_be_joined() {
-    let ([cuts, joins, moves, _], broken) = played(&format!("seed 1\n{STILL}"));
-    assert_eq!((cuts, joins, moves, broken), (1, 1, 2, Vec::new()));
+fn paused_region_can_merge() {
+    let ([splits, merges, moves, _], violated) = run_scenario(&format!("seed 1\n{PAUSED_MERGE}"));
+    assert_eq!((splits, merges, moves, violated), (1, 1, 2, Vec::new()));
 }
 
 /// Cluster declarations with their replication factor.
-const APART: [(&str, usize); 3] = [
+const GROUP_PER_SHARD: [(&str, usize); 3] = [
     ("shards 6 machines, 1 group, 3 regions, split-load 25/s, snapshot every 4kB", 3),
     ("shards 5 machines, 2 groups, 4 shards, poll 20ms, timeout 100ms", 3),
     ("shards 4 machines, 1 group, 5 shards, 1 replica, 1 controller", 1),
 ];
 
 #[test]
-fn whatever_the_seed_leaders_and_replicas_move_and_nothing_is_lost() {
+fn leader_and_replica_moves_lose_no_data() {
     let seeds = scale::seeds(4, 1..=9);
     let (mut leaders, mut replicas) = (0, 0);
     for seed in seeds {
-        let (store, copies) = APART[seed as usize % APART.len()];
+        let (store, copies) = GROUP_PER_SHARD[seed as usize % GROUP_PER_SHARD.len()];
         let mixes = [
             "crash tear pause cut join",
-            MIXES[2],
+            FAULT_MIXES[2],
             if copies > 1 { "wipe crash cut" } else { "crash" },
         ];
-        let day = DAY.replace("MIX", mixes[seed as usize / APART.len() % mixes.len()]);
-        let day =
-            day.replace("every 300ms..1500ms", "every 1s..4s").replace("until 12s", "until 22s");
-        let (day, way) = (
-            day.replace("at 14s", "at 24s").replace("40s", "50s"),
-            WAYS[seed as usize % WAYS.len()],
+        let scenario =
+            TEMPLATE.replace("MIX", mixes[seed as usize / GROUP_PER_SHARD.len() % mixes.len()]);
+        let scenario = scenario
+            .replace("every 300ms..1500ms", "every 1s..4s")
+            .replace("until 12s", "until 22s");
+        let (scenario, strategy) = (
+            scenario.replace("at 14s", "at 24s").replace("40s", "50s"),
+            STRATEGIES[seed as usize % STRATEGIES.len()],
         );
         let drain =
             ["", "at 5s drain n1\n", "at 3s drain n2\nat 9s undrain n2\n", ""][seed as usize % 4];
-        let text = format!("seed {seed}\n{store}, balance apart, moves {way}\n{day}{drain}");
+        let text =
+            format!("seed {seed}\n{store}, balance apart, moves {strategy}\n{scenario}{drain}");
         let mut session = run(LABS, &text);
-        let broken =
+        let violated =
             session.verdicts().into_iter().find(|it| it.holds != Some(true) && !it.is_untested());
-        assert_eq!(broken, None, "{text}");
+        assert_eq!(violated, None, "{text}");
         for metric in session.final_metrics() {
             leaders += if metric.name == "leader-moves" { metric.value / 1_000_000 } else { 0 };
             replicas += if metric.name == "replica-moves" { metric.value / 1_000_000 } else { 0 };
@@ -210,10 +218,10 @@ fn whatever_the_seed_leaders_and_replicas_move_and_nothing_is_lost() {
         session.seek(session.end());
         let fact =
             session.views::<Process>().next().and_then(fact::store).expect("there is a store");
-        for group in fact.groups.iter().filter(|it| it.takes_part) {
+        for group in fact.groups.iter().filter(|it| it.is_member) {
             let all = fact.machines.iter().flat_map(|it| &it.replicas);
-            let own = all.filter(|it| it.group == group.name).count();
-            assert_eq!((group.tiles.len(), own), (1, copies), "{} in\n{text}", group.name);
+            let actual = all.filter(|it| it.group == group.name).count();
+            assert_eq!((group.tiles.len(), actual), (1, copies), "{} in\n{text}", group.name);
         }
     }
     println!("{leaders} leaders and {replicas} replicas moved");

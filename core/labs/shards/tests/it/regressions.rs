@@ -7,14 +7,14 @@ use crate::LABS;
 
 const CLIENTS: &str = "traffic c: 60/s, 50% get 50% put, keys uniform of 100, 5 clients";
 
-fn holds(lines: &[&str]) -> Session {
+fn run_checked(lines: &[&str]) -> Session {
     let text = format!(
         "seed 1\nnetwork latency 1ms..3ms\nload 100 keys \"k{{n3}}\"\n{}\nexpect linearizable",
         lines.join("\n")
     );
     let session = run_to_end(LABS, &text);
-    let broken = session.verdicts().into_iter().find(|it| it.holds != Some(true));
-    assert_eq!(broken, None, "{text}");
+    let violated = session.verdicts().into_iter().find(|it| it.holds != Some(true));
+    assert_eq!(violated, None, "{text}");
     session
 }
 
@@ -24,7 +24,7 @@ fn count(session: &Session, kind: &str) -> usize {
 
 #[test]
 fn a_group_does_not_come_back_on_machines_that_are_off() {
-    holds(&[
+    run_checked(&[
         "shards 6 machines, 2 groups, 1 region, split-load 40/s, balance apart",
         "at 4s crash n4 n5 n6",
         &format!("at 5s {CLIENTS}"),
@@ -36,7 +36,7 @@ fn a_group_does_not_come_back_on_machines_that_are_off() {
 
 #[test]
 fn replicas_leave_a_machine_that_stays_off_and_are_not_made_again_when_it_starts() {
-    let session = holds(&[
+    let session = run_checked(&[
         "shards 4 machines, 1 group, 1 shard, balance apart",
         CLIENTS,
         "at 1s crash n1",
@@ -55,24 +55,30 @@ fn replicas_leave_a_machine_that_stays_off_and_are_not_made_again_when_it_starts
 #[test]
 fn a_steady_load_moves_little_and_a_hand_over_that_fails_is_not_tried_all_the_time() {
     let store = "shards 5 machines, 7 groups, 7 shards, balance apart";
-    holds(&[store, CLIENTS, "end 60s", "expect leader-moves <= 3", "expect replica-moves <= 2"]);
+    run_checked(&[
+        store,
+        CLIENTS,
+        "end 60s",
+        "expect leader-moves <= 3",
+        "expect replica-moves <= 2",
+    ]);
     let store = "shards 3 machines, 3 groups, 3 shards, balance apart";
-    let session = holds(&[store, CLIENTS, "at 1s cut n1 | n2", "end 30s"]);
+    let session = run_checked(&[store, CLIENTS, "at 1s cut n1 | n2", "end 30s"]);
     assert!(count(&session, "hands-over") <= 4);
 }
 
 #[test]
 fn a_breaker_opens_for_a_scan_on_its_way_and_for_a_group_without_a_majority() {
-    let patience = "timeout 200ms, deadline 3s, breaker 2";
-    holds(&[
-        &format!("shards 4 machines, 4 groups, 4 regions, 1 replica, balance off, {patience}"),
+    let timeouts = "timeout 200ms, deadline 3s, breaker 2";
+    run_checked(&[
+        &format!("shards 4 machines, 4 groups, 4 regions, 1 replica, balance off, {timeouts}"),
         &CLIENTS.replace("50% get 50% put", "40% get 40% put 20% scan"),
         "at 500ms crash n3",
         "end 12s",
         "expect p99 < 1s",
     ]);
-    holds(&[
-        &format!("shards 6 machines, 2 groups, 2 shards, {patience}"),
+    run_checked(&[
+        &format!("shards 6 machines, 2 groups, 2 shards, {timeouts}"),
         CLIENTS,
         "at 2s cut n1 | n2",
         "at 2s cut n1 | n3",

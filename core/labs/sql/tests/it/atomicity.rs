@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 
 use shardlab_base::Rng;
 use shardlab_lab_sql::client::TRANSACTION_LOST;
-use shardlab_lab_sql::message::Came;
+use shardlab_lab_sql::message::StatementResult;
 use shardlab_runtime::session::Session;
 use shardlab_sql::Dialect;
 use shardlab_testkit::scale;
@@ -51,7 +51,8 @@ impl Bank {
         // An indented line would continue the previous one.
         let scenario = scenario.lines().map(str::trim).collect::<Vec<_>>().join("\n");
         let mut session = Session::open(LABS, &scenario);
-        let errors: Vec<_> = session.diagnostics().into_iter().filter(|it| !it.mild).collect();
+        let errors: Vec<_> =
+            session.diagnostics().into_iter().filter(|it| !it.is_warning).collect();
         assert_eq!(errors, [], "{scenario}");
         while !session.compute(10_000) {}
         session.seek(session.end());
@@ -61,15 +62,15 @@ impl Bank {
     /// The results of a client's statements, in order of completion.
     fn results(&self, client: &str) -> Vec<String> {
         let statements = completed(&self.session);
-        let own = statements.iter().filter(|it| &*it.outcome.person == client);
-        own.map(|it| match &it.outcome.came {
-            Came::Done(reply) if reply.columns.is_empty() => reply.done.clone(),
-            Came::Done(reply) => {
-                let values = reply.rows.iter().map(|row| row[0].shown(Dialect::Postgres));
+        let own = statements.iter().filter(|it| &*it.outcome.client == client);
+        own.map(|it| match &it.outcome.result {
+            StatementResult::Done(reply) if reply.columns.is_empty() => reply.command_tag.clone(),
+            StatementResult::Done(reply) => {
+                let values = reply.rows.iter().map(|row| row[0].to_text(Dialect::Postgres));
                 values.collect::<Vec<_>>().join(" ")
             }
-            Came::Refused(problem) => problem.message.clone(),
-            Came::Silent(_) => TIMEOUT.into(),
+            StatementResult::Error(error) => error.message.clone(),
+            StatementResult::Silent(_) => TIMEOUT.into(),
             other => format!("{other:?}"),
         })
         .collect()

@@ -3,15 +3,15 @@
 use std::cell::Cell;
 use std::fmt::Write as _;
 
-use shardlab_base::{Patience, Rng, patience};
+use shardlab_base::{ExecutionBudget, Rng, budget};
 use shardlab_lab_sql::Process;
 use shardlab_lab_sql::client::TRANSACTION_LOST;
-use shardlab_lab_sql::fact::SqlFact;
-use shardlab_lab_sql::measure::Ended;
-use shardlab_lab_sql::message::{Came, Outcome};
-use shardlab_lab_sql::order;
-use shardlab_lab_sql::rehearse::{rehearse, said};
-use shardlab_lab_sql::show::{Fate, StatementFact};
+use shardlab_lab_sql::command;
+use shardlab_lab_sql::dry_run::{run_on_copy, summarize};
+use shardlab_lab_sql::fact::SqlClusterView;
+use shardlab_lab_sql::message::{StatementOutcome, StatementResult};
+use shardlab_lab_sql::metrics::CompletedStatement;
+use shardlab_lab_sql::statement_view::{CompletionStatus, StatementView};
 use shardlab_lab_sql::view_model;
 use shardlab_runtime::session::Session;
 use shardlab_sql::{Cluster, Settings};
@@ -20,12 +20,12 @@ use shardlab_testkit_sql::concurrent;
 
 use crate::LABS;
 
-pub(crate) fn completed(session: &Session) -> Vec<Ended> {
+pub(crate) fn completed(session: &Session) -> Vec<CompletedStatement> {
     let view = session.views::<Process>().next().expect("a SQL cluster");
-    view.counts().expect("SQL metrics").ended.clone()
+    view.lab_metrics().expect("SQL metrics").completed.clone()
 }
 
-fn fact(session: &Session) -> SqlFact {
+fn cluster_view(session: &Session) -> SqlClusterView {
     view_model::cluster(session, 0).expect("there is a gateway")
 }
 
@@ -69,21 +69,25 @@ fn the_simulated_cluster_answers_as_the_native_one() {
         let session = run_to_end(LABS, &format!("{text}end 30s\nexpect right-answers\n"));
         let mut native = Cluster::new(Settings { shards, ..Settings::default() });
         native.run(TABLES).expect("there are tables");
-        let ended = completed(&session);
-        let ended = &ended[ended.len() - QUERIES.len()..];
-        for (query, ended) in QUERIES.into_iter().zip(ended) {
-            assert_eq!(&*ended.outcome.text, query);
-            match (&ended.outcome.came, native.run(query)) {
-                (Came::Done(reply), Ok(wanted)) => {
-                    let wanted = wanted.last().expect("a reply");
-                    assert_eq!(reply, wanted, "{shards} shards: {query}");
-                    let cost = &ended.outcome.cost;
+        let history = completed(&session);
+        let history = &history[history.len() - QUERIES.len()..];
+        for (query, history) in QUERIES.into_iter().zip(history) {
+            assert_eq!(&*history.outcome.text, query);
+            match (&history.outcome.result, native.run(query)) {
+                (StatementResult::Done(reply), Ok(expected)) => {
+                    let expected = expected.last().expect("a reply");
+                    assert_eq!(reply, expected, "{shards} shards: {query}");
+                    let cost = &history.outcome.cost;
                     let counted = cost.sum(|share| u64::from(share.messages));
-                    assert_eq!(counted, wanted.traffic.messages, "{shards} shards: {query}");
-                    assert_eq!(cost.sum(|share| share.bytes), wanted.traffic.bytes, "{query}");
+                    assert_eq!(counted, expected.traffic.messages, "{shards} shards: {query}");
+                    assert_eq!(cost.sum(|share| share.bytes), expected.traffic.bytes, "{query}");
                 }
-                (Came::Refused(problem), Err(wanted)) => assert_eq!(*problem, wanted, "{query}"),
-                (came, wanted) => panic!("{shards} shards: {query}: {came:?}, not {wanted:?}"),
+                (StatementResult::Error(error), Err(expected)) => {
+                    assert_eq!(*error, expected, "{query}")
+                }
+                (result, expected) => {
+                    panic!("{shards} shards: {query}: {result:?}, not {expected:?}")
+                }
             }
         }
         assert!(
@@ -94,8 +98,8 @@ fn the_simulated_cluster_answers_as_the_native_one() {
 }
 
 #[test]
-fn a_mistake_in_sql_is_marked_at_its_place() {
-    for (line, marked, said) in [
+fn sql_errors_have_scenario_spans() {
+    for (line, marked, message) in [
         ("ann: run \"select 1 frm t\"", "t", "the end of the statement"),
         ("ann: run \"slect 1\"", "slect", "did you mean SELECT?"),
         ("ann: run \"select 1\" \"from where\"", "where", ""),
@@ -106,32 +110,32 @@ fn a_mistake_in_sql_is_marked_at_its_place() {
     ] {
         let text = format!("sql 2 shards\n{line}\nend 1s\n");
         let problems = Session::open(LABS, &text).diagnostics();
-        let problem = problems.first().unwrap_or_else(|| panic!("{line} is wrong"));
-        let place = &text[problem.start as usize..problem.end as usize];
-        assert_eq!(place, marked, "{line}: {}", problem.message);
-        assert!(problem.message.contains(said), "{line}: {}", problem.message);
+        let error = problems.first().unwrap_or_else(|| panic!("{line} is wrong"));
+        let span = &text[error.start as usize..error.end as usize];
+        assert_eq!(span, marked, "{line}: {}", error.message);
+        assert!(error.message.contains(message), "{line}: {}", error.message);
     }
 }
 
 #[test]
-fn a_screen_sees_what_each_shard_and_each_step_did() {
+fn view_reports_shard_and_stage_costs() {
     let text = "sql 4 shards\nnode n3 slow 10x\nat 1s ann: run \"create table t (id int primary key, n int);\
         insert into t select i, i from generate_series(1, 4000) as i\"\n\
         at 2s ann: run \"select n, null from t where n > 100 order by n limit 60\"\n\
         at 3s ann: run \"select m from t\"\nat 4s ann: run \"select n from t where id = 5\"\nend 5s\n";
     let session = run_to_end(LABS, text);
-    let ended = completed(&session);
-    let shown: Vec<StatementFact> = ended.iter().skip(2).map(StatementFact::of).collect();
+    let history = completed(&session);
+    let shown: Vec<StatementView> = history.iter().skip(2).map(StatementView::new).collect();
     let [all, refused, one] = shown.as_slice() else { panic!("three statements: {shown:?}") };
 
-    assert_eq!((all.fate, all.rows), (Fate::Answered, 60));
-    assert_eq!(ended[2].cells(0), ["101", "NULL"]);
-    let last_window = view_model::result_rows(&session, ended[2].seq, 58..67);
+    assert_eq!((all.status, all.rows), (CompletionStatus::Answered, 60));
+    assert_eq!(history[2].cells(0), ["101", "NULL"]);
+    let last_window = view_model::result_rows(&session, history[2].seq, 58..67);
     assert_eq!(last_window, [["159", "NULL"], ["160", "NULL"]]);
-    assert!(ended[2].csv().ends_with("159,\n160,\n"));
-    let parts = all.plan.iter().flat_map(|line| &line.parts);
-    assert!(parts.map(|it| (it.at, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));
-    let offered = |before| order::completions(before, &fact(&session).tables).1;
+    assert!(history[2].csv().ends_with("159,\n160,\n"));
+    let parts = all.plan.iter().flat_map(|line| &line.shard_costs);
+    assert!(parts.map(|it| (it.index, it.rows)).eq([(0, 60), (1, 60), (2, 60), (3, 60)]));
+    let offered = |before| command::completions(before, &cluster_view(&session).tables).1;
     assert_eq!(offered("select 1; SEL"), ["select"]);
     assert_eq!(offered("select t.i")[0], "id");
     assert!(offered("select 'i").is_empty() && offered("select ").is_empty());
@@ -139,68 +143,74 @@ fn a_screen_sees_what_each_shard_and_each_step_did() {
     let slowest: Vec<&str> =
         all.shards.iter().filter(|it| it.is_slowest).map(|it| it.name.as_str()).collect();
     assert_eq!(slowest, ["n3"]);
-    let gathered = all.plan.iter().find_map(|line| line.share).expect("rows were gathered");
-    assert_eq!((gathered.rows, gathered.rows), (240, all.moved.0), "sixty of each shard");
-    let read: u64 = all.shards.iter().filter_map(|it| it.share).map(|it| it.work).sum();
+    let gathered = all.plan.iter().find_map(|line| line.cost).expect("rows were gathered");
+    assert_eq!((gathered.rows, gathered.rows), (240, all.transferred.0), "sixty of each shard");
+    let read: u64 = all.shards.iter().filter_map(|it| it.cost).map(|it| it.rows_scanned).sum();
     assert_eq!(read, 4_000);
 
-    assert_eq!(refused.fate, Fate::Refused);
-    assert!(refused.said.contains("line 1: select m from t"), "{}", refused.said);
-    assert_eq!(one.shards.iter().filter(|it| it.share.is_some()).count(), 1);
+    assert_eq!(refused.status, CompletionStatus::Refused);
+    assert!(refused.message.contains("line 1: select m from t"), "{}", refused.message);
+    assert_eq!(one.shards.iter().filter(|it| it.cost.is_some()).count(), 1);
     assert!(one.shards.iter().all(|it| !it.is_slowest), "who is alone is not the slowest");
 }
 
 #[test]
-fn sql_of_several_lines_is_written_so_that_it_reads_the_same() {
+fn multiline_sql_round_trips() {
     let sql = "select id -- the key\nfrom t\n\nwhere id = 'a''b'";
-    assert_eq!(order::checked(sql), Ok(1));
-    let text = format!("sql 2 shards\nat 1s {}\nend 2s\n", order::written("you", sql));
+    assert_eq!(command::validate(sql), Ok(1));
+    let text = format!("sql 2 shards\nat 1s {}\nend 2s\n", command::to_scenario_line("you", sql));
     let session = run_to_end(LABS, &text);
-    let ended = completed(&session);
-    assert_eq!(&*ended[0].outcome.text, "select id -- the key\nfrom t\nwhere id = 'a''b'");
+    let history = completed(&session);
+    assert_eq!(&*history[0].outcome.text, "select id -- the key\nfrom t\nwhere id = 'a''b'");
     // Double quotes would end the scenario literal, so backticks replace them.
-    assert_eq!(order::checked("select \"Id\" from t"), Ok(1));
-    assert_eq!(order::written("you", "select \"Id\""), "you: run \"select `Id`\"");
-    assert!(order::checked(" ").is_err());
+    assert_eq!(command::validate("select \"Id\" from t"), Ok(1));
+    assert_eq!(command::to_scenario_line("you", "select \"Id\""), "you: run \"select `Id`\"");
+    assert!(command::validate(" ").is_err());
 }
 
-fn ended(session: &Session) -> Vec<String> {
-    let told = |outcome: &Outcome| shardlab_lab_sql::tell::came(outcome);
-    completed(session).iter().map(|it| told(&it.outcome)).collect()
+fn summaries(session: &Session) -> Vec<String> {
+    let describe =
+        |outcome: &StatementOutcome| shardlab_lab_sql::display::describe_outcome(outcome);
+    completed(session).iter().map(|it| describe(&it.outcome)).collect()
 }
 
 #[test]
-fn a_change_that_has_begun_is_done_in_the_end() {
+fn writes_are_atomic_across_crashes() {
     let text = "sql 3 shards, timeout 200ms\nnetwork latency 1ms\ndisk sync 5ms\n\
         at 1s ann: run \"create table t (id int, n int); insert into t select i, 0 from generate_series(1, 300) as i\"\n\
         at 2s ann: run \"update t set n = 1\"\nat AT crash WHO\n\
         at 2100ms bob: run \"select sum(n) from t\"\nat 3s restart WHO\nat 4s bob: run \"select sum(n) from t\"\n\
         end 5s\nexpect right-answers\n";
-    let (mut open, mut whole, mut none) = (0, 0, 0);
-    for who in ["n2", "gateway"] {
+    let (mut pending, mut applied, mut not_applied) = (0, 0, 0);
+    for node in ["n2", "gateway"] {
         for at in (0..30).map(|at| 2_000_000 + at * 997) {
-            let text = text.replace("AT", &format!("{at}us")).replace("WHO", who);
+            let text = text.replace("AT", &format!("{at}us")).replace("WHO", node);
             let session = run_to_end(LABS, &text);
-            let said = ended(&session);
-            open += usize::from(said.iter().any(|it| it.contains("still open")));
+            let lines = summaries(&session);
+            pending += usize::from(lines.iter().any(|it| it.contains("still open")));
             assert!(
                 session.verdicts().iter().all(|it| it.holds == Some(true)),
-                "{who} at {at}: {said:?}"
+                "{node} at {at}: {lines:?}"
             );
             let last = completed(&session).pop().expect("it is answered");
-            let Came::Done(reply) = &last.outcome.came else { panic!("{who} at {at}: {said:?}") };
+            let StatementResult::Done(reply) = &last.outcome.result else {
+                panic!("{node} at {at}: {lines:?}")
+            };
             match reply.rows[0][0] {
-                shardlab_sql::Value::Integer(300) => whole += 1,
-                shardlab_sql::Value::Integer(0) => none += 1,
-                ref other => panic!("{who} at {at}: half a change is there: {other:?}"),
+                shardlab_sql::Value::Integer(300) => applied += 1,
+                shardlab_sql::Value::Integer(0) => not_applied += 1,
+                ref other => panic!("{node} at {at}: half a change is there: {other:?}"),
             }
         }
     }
-    assert!(open > 3 && whole > 10 && none > 3, "{open} open, {whole} whole, {none} not done");
+    assert!(
+        pending > 3 && applied > 10 && not_applied > 3,
+        "{pending} open, {applied} whole, {not_applied} not done"
+    );
 }
 
 /// A continuous workload under random faults.
-const DAY: &str = "\
+const FAULT_SCENARIO: &str = "\
 network  latency 1ms..3ms
 sql      SHAPE, timeout 150ms, row 1us
 at 100ms ann: run \"create table a (id int primary key, k int, n int) shard by hash (k); create table b (id int, k int)\"
@@ -220,43 +230,47 @@ expect   unanswered(eve) >= 0
 ";
 
 #[test]
-fn answers_are_right_on_bad_days() {
+fn results_are_correct_under_faults() {
     let seeds = scale::seeds(4, 1..=24);
-    let days = seeds.len() as u64;
+    let runs = seeds.len() as u64;
     let mixes = [
         "crash pause cut lose duplicate reorder slow tear",
         "crash",
         "cut one-way lose",
         "duplicate reorder slow crash",
     ];
-    let shapes = ["4 shards", "3 shards, 2 replicas, hedge 4ms", "3 shards, 2 replicas, partial"];
-    let (mut answered, mut silent) = (0_u64, 0_u64);
+    let topologies =
+        ["4 shards", "3 shards, 2 replicas, hedge 4ms", "3 shards, 2 replicas, partial"];
+    let (mut answered, mut timed_out) = (0_u64, 0_u64);
     for seed in seeds {
-        let shape = shapes[(seed % shapes.len() as u64) as usize];
+        let topology = topologies[(seed % topologies.len() as u64) as usize];
         let mix = mixes[(seed % mixes.len() as u64) as usize];
-        let text = format!("seed {seed}\n{}", DAY.replace("MIX", mix).replace("SHAPE", shape));
+        let text = format!(
+            "seed {seed}\n{}",
+            FAULT_SCENARIO.replace("MIX", mix).replace("SHAPE", topology)
+        );
         let session = run_to_end(LABS, &text);
-        let wrong: Vec<_> =
+        let failures: Vec<_> =
             session.verdicts().into_iter().filter(|it| it.holds != Some(true)).collect();
-        assert!(wrong.is_empty(), "{text}\n{wrong:?}");
-        let said = ended(&session);
+        assert!(failures.is_empty(), "{text}\n{failures:?}");
+        let lines = summaries(&session);
         let measured = |at: usize| {
             let measured = session.verdicts()[at].measured.replace(',', "");
             measured.split(' ').next().and_then(|it| it.parse::<u64>().ok()).unwrap_or(0)
         };
         answered += measured(0);
-        silent += measured(1);
-        assert!(said.last().is_some_and(|it| it.contains("row from")), "{seed}: {said:?}");
+        timed_out += measured(1);
+        assert!(lines.last().is_some_and(|it| it.contains("row from")), "{seed}: {lines:?}");
     }
     assert!(
-        scale::is_replay() || answered > 300 * days && silent > 10 * days,
-        "{answered} answered, {silent} not"
+        scale::is_replay() || answered > 300 * runs && timed_out > 10 * runs,
+        "{answered} answered, {timed_out} not"
     );
-    println!("{days} days: {answered} statements answered, {silent} of one person not");
+    println!("{runs} days: {answered} statements answered, {timed_out} of one person not");
 }
 
 /// Additional workload that uses and rebuilds global indexes.
-const RESHAPING: &str = "\
+const RESHARDING: &str = "\
 at 300ms ann: run \"create index by_id on a (id) global; create index by_k on b (k) global\"
 every 60ms  from 500ms until 11s fay: run \"select * from a where id in (50, 100); select count(*) from b where k = 3\"
 every 150ms from 500ms until 11s fay: run \"select n from b join a using (id) where b.id = 50\"
@@ -265,35 +279,35 @@ every 900ms from 1.4s  until 9s  gus: run \"alter table a shard by hash (k); alt
 ";
 
 #[test]
-fn global_indexes_and_new_keys_are_right_on_bad_days() {
+fn global_indexes_and_resharding_survive_faults() {
     for seed in scale::seeds(2, 1..=2) {
-        let shape = ["4 shards", "3 shards, 2 replicas"][seed as usize % 2];
-        let day = DAY
+        let topology = ["4 shards", "3 shards, 2 replicas"][seed as usize % 2];
+        let scenario = FAULT_SCENARIO
             .replace("MIX", "crash pause cut lose duplicate reorder slow")
-            .replace("SHAPE", shape);
-        let falls =
+            .replace("SHAPE", topology);
+        let crashes =
             format!("at {}ms crash gateway\nat 1200ms restart gateway\n", 1_000 + seed * 7 % 60);
-        let text = format!("seed {seed}\n{day}{RESHAPING}{falls}");
+        let text = format!("seed {seed}\n{scenario}{RESHARDING}{crashes}");
         let session = run_to_end(LABS, &text);
         let verdicts = session.verdicts();
         assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{text}\n{verdicts:?}");
-        assert!(ended(&session).last().is_some_and(|it| it.contains("row from")), "{seed}");
+        assert!(summaries(&session).last().is_some_and(|it| it.contains("row from")), "{seed}");
     }
 }
 
-pub(crate) fn came(session: &Session, person: &str) -> Vec<String> {
-    let ended = completed(session);
-    let own = ended.iter().filter(|it| &*it.outcome.person == person);
-    own.map(|it| match &it.outcome.came {
-        Came::Done(reply) if reply.columns.is_empty() => reply.done.clone(),
-        Came::Done(reply) => {
+pub(crate) fn client_results(session: &Session, client: &str) -> Vec<String> {
+    let history = completed(session);
+    let own = history.iter().filter(|it| &*it.outcome.client == client);
+    own.map(|it| match &it.outcome.result {
+        StatementResult::Done(reply) if reply.columns.is_empty() => reply.command_tag.clone(),
+        StatementResult::Done(reply) => {
             let row = |row: &shardlab_sql::value::Row| {
-                let cells = row.iter().map(|it| it.shown(shardlab_sql::Dialect::Postgres));
+                let cells = row.iter().map(|it| it.to_text(shardlab_sql::Dialect::Postgres));
                 cells.collect::<Vec<_>>().join(" ")
             };
             reply.rows.iter().map(row).collect::<Vec<_>>().join(", ")
         }
-        Came::Refused(problem) => problem.message.clone(),
+        StatementResult::Error(error) => error.message.clone(),
         other => format!("{other:?}"),
     })
     .collect()
@@ -303,16 +317,16 @@ const ACCOUNTS: &str = "at 1s ann: run \"create table accounts (id int primary k
     insert into accounts values (1, 100), (2, 100), (3, 100), (4, 100)\"\n";
 
 #[test]
-fn two_people_have_transactions_side_by_side() {
+fn concurrent_updates_follow_the_isolation_level() {
     for (level, bob, last) in [
         ("read committed", "UPDATE 1", "120"),
         ("repeatable read", "could not serialize access due to concurrent update", "110"),
     ] {
-        for setting in ["1 shards", "3 shards", "3 shards, 2 replicas"] {
+        for config in ["1 shards", "3 shards", "3 shards, 2 replicas"] {
             let session = run_to_end(
                 LABS,
                 &format!(
-                    "sql {setting}\n{ACCOUNTS}\
+                    "sql {config}\n{ACCOUNTS}\
                 at 2s ann: run \"begin isolation level {level}\"\nbob: run \"begin isolation level {level}\"\n\
                 ann: run \"select balance from accounts where id = 1\"\n\
                 bob: run \"select balance from accounts where id = 1\"\n\
@@ -323,44 +337,48 @@ fn two_people_have_transactions_side_by_side() {
                 ),
             );
             let end = if bob == "UPDATE 1" { "COMMIT" } else { "ROLLBACK" };
-            assert_eq!(came(&session, "bob"), ["BEGIN", "100", bob, end], "{setting}, {level}");
-            assert_eq!(came(&session, "carl"), [last], "{setting}, {level}");
+            assert_eq!(
+                client_results(&session, "bob"),
+                ["BEGIN", "100", bob, end],
+                "{config}, {level}"
+            );
+            assert_eq!(client_results(&session, "carl"), [last], "{config}, {level}");
             let verdicts = session.verdicts();
-            assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{setting}: {verdicts:?}");
+            assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{config}: {verdicts:?}");
         }
     }
 }
 
 #[test]
-fn a_shard_that_is_silent_ends_a_transaction_or_holds_it_up() {
-    let transfer = |trouble: &str, from: &str| {
+fn shard_failure_before_prepare_aborts() {
+    let transfer = |faults: &str, from: &str| {
         run_to_end(
             LABS,
             &format!(
                 "sql 4 shards, timeout 300ms\n{ACCOUNTS}\
-            at 2s ann: run \"begin\"\nat 3s ann: run \"update accounts set balance = balance - id\"\n{trouble}\n\
+            at 2s ann: run \"begin\"\nat 3s ann: run \"update accounts set balance = balance - id\"\n{faults}\n\
             at 4s ann: run \"commit\"\nat {from} bob: run \"select sum(balance) from accounts\"\nend 20s\nexpect right-answers\n"
             ),
         )
     };
     let session = transfer("", "5s");
-    assert_eq!(came(&session, "bob"), ["390"]);
+    assert_eq!(client_results(&session, "bob"), ["390"]);
     // The restarted shard has lost its unprepared writes.
     let session = transfer("at 3.5s crash n1\nat 3.6s restart n1", "5s");
-    let ann = came(&session, "ann");
+    let ann = client_results(&session, "ann");
     assert!(ann[4].contains("was restarted"), "{ann:?}");
-    assert_eq!(came(&session, "bob"), ["400"]);
+    assert_eq!(client_results(&session, "bob"), ["400"]);
     // The partitioned shard never votes, so the transaction aborts.
     let session = transfer("at 3.5s cut n1 | gateway\nat 5s heal", "6s");
-    let ann = came(&session, "ann");
+    let ann = client_results(&session, "ann");
     assert!(ann[4].starts_with("Silent"), "{ann:?}");
-    assert_eq!(came(&session, "bob"), ["400"]);
+    assert_eq!(client_results(&session, "bob"), ["400"]);
 }
 
 #[test]
-fn a_replica_that_has_forgotten_a_change_speaks_for_all() {
-    for who in ["n1", "n2"] {
-        for (then, trouble) in
+fn write_lost_on_one_replica_aborts() {
+    for node in ["n1", "n2"] {
+        for (then, faults) in
             [("commit", "2.6s"), ("update accounts set balance = 0 where id = 2", "2.6s")]
         {
             let session = run_to_end(
@@ -368,20 +386,20 @@ fn a_replica_that_has_forgotten_a_change_speaks_for_all() {
                 &format!(
                     "sql 1 shards, 2 replicas, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
                 at 2s ann: run \"begin\"\nat 2.5s ann: run \"update accounts set balance = 500 where id = 1\"\n\
-                at {trouble} crash {who}\nat 2.7s restart {who}\nat 3s ann: run \"{then}\"\nat 4s ann: run \"commit\"\n\
+                at {faults} crash {node}\nat 2.7s restart {node}\nat 3s ann: run \"{then}\"\nat 4s ann: run \"commit\"\n\
                 at 5s bob: run \"select sum(balance) from accounts\"\nat 6s bob: run \"select sum(balance) from accounts\"\n\
                 end 8s\nexpect right-answers\n"
                 ),
             );
-            let ann = came(&session, "ann");
-            assert!(ann.iter().any(|it| it.contains("was restarted")), "{who}, {then}: {ann:?}");
-            assert_eq!(came(&session, "bob"), ["400", "400"], "{who}, {then}: {ann:?}");
+            let ann = client_results(&session, "ann");
+            assert!(ann.iter().any(|it| it.contains("was restarted")), "{node}, {then}: {ann:?}");
+            assert_eq!(client_results(&session, "bob"), ["400", "400"], "{node}, {then}: {ann:?}");
         }
     }
 }
 
 #[test]
-fn who_waits_for_a_key_asks_again_when_something_has_ended() {
+fn unique_key_waiter_does_not_poll() {
     let wait = |until: &str| {
         let session = run_to_end(
             LABS,
@@ -394,7 +412,7 @@ fn who_waits_for_a_key_asks_again_when_something_has_ended() {
         );
         let verdicts = session.verdicts();
         assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{until}: {verdicts:?}");
-        let bob = came(&session, "bob");
+        let bob = client_results(&session, "bob");
         assert!(bob[0].contains("already"), "{until}: {bob:?}");
         session.events(0, u32::MAX).len()
     };
@@ -403,24 +421,24 @@ fn who_waits_for_a_key_asks_again_when_something_has_ended() {
 }
 
 #[test]
-fn what_a_transaction_sees_outlives_a_restart() {
-    for who in ["n1", "gateway"] {
+fn snapshot_survives_shard_but_not_gateway_restart() {
+    for node in ["n1", "gateway"] {
         let session = run_to_end(
             LABS,
             &format!(
                 "sql 2 shards, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
             at 2s ann: run \"begin isolation level repeatable read\"\nat 2.2s ann: run \"select sum(balance) from accounts\"\n\
             at 2.5s bob: run \"update accounts set balance = balance + 1\"\n\
-            at 2.6s crash {who}\nat 2.7s restart {who}\nat 3s ann: run \"select sum(balance) from accounts\"\n\
+            at 2.6s crash {node}\nat 2.7s restart {node}\nat 3s ann: run \"select sum(balance) from accounts\"\n\
             at 4s carl: run \"select sum(balance) from accounts\"\nend 8s\nexpect right-answers\n"
             ),
         );
-        let ann = came(&session, "ann");
-        let last = if who == "n1" { "400" } else { TRANSACTION_LOST };
-        assert_eq!(ann.last().map(String::as_str), Some(last), "{who}: {ann:?}");
-        assert_eq!(came(&session, "carl"), ["404"], "{who}");
+        let ann = client_results(&session, "ann");
+        let last = if node == "n1" { "400" } else { TRANSACTION_LOST };
+        assert_eq!(ann.last().map(String::as_str), Some(last), "{node}: {ann:?}");
+        assert_eq!(client_results(&session, "carl"), ["404"], "{node}");
         let verdicts = session.verdicts();
-        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{who}: {verdicts:?}");
+        assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{node}: {verdicts:?}");
     }
 }
 
@@ -445,14 +463,14 @@ expect   answer(dan) = 300
 ";
 
 #[test]
-fn transfers_are_whole_on_bad_days() {
+fn transfers_are_atomic_under_faults() {
     let seeds = scale::seeds(8, 1..=12);
     let mixes = ["crash", "cut lose duplicate reorder", "crash pause cut slow", "slow"];
-    let shapes = ["4 shards", "3 shards, 2 replicas"];
+    let topologies = ["4 shards", "3 shards, 2 replicas"];
     for seed in seeds {
-        let shape = shapes[(seed % 2) as usize];
+        let topology = topologies[(seed % 2) as usize];
         let mix = mixes[(seed / 2 % 4) as usize];
-        let text = TRANSFERS.replace("MIX", mix).replace("SHAPE", shape);
+        let text = TRANSFERS.replace("MIX", mix).replace("SHAPE", topology);
         let text = format!("seed {seed}\n{text}");
         let session = run_to_end(LABS, &text);
         let verdicts = session.verdicts();
@@ -461,14 +479,14 @@ fn transfers_are_whole_on_bad_days() {
 }
 
 /// Generates a scenario of random concurrent transactions under random faults.
-fn day_of_sessions(seed: u64, prepares: bool) -> String {
+fn random_sessions(seed: u64, prepares: bool) -> String {
     let mut rng = Rng::derive(seed, 21);
     let mixes = ["slow", "crash", "cut lose duplicate reorder", "crash pause cut slow"];
-    let shapes = ["4 shards", "3 shards, 2 replicas", "1 shards, 2 replicas", "2 shards"];
-    let (mix, shape) = (mixes[rng.below(4) as usize], shapes[rng.below(4) as usize]);
-    let is_linked = rng.chance(500_000);
+    let topologies = ["4 shards", "3 shards, 2 replicas", "1 shards, 2 replicas", "2 shards"];
+    let (mix, topology) = (mixes[rng.below(4) as usize], topologies[rng.below(4) as usize]);
+    let has_foreign_keys = rng.bernoulli(500_000);
     let rules = concurrent::RULES[rng.below(4) as usize];
-    let tables = match is_linked {
+    let tables = match has_foreign_keys {
         true => format!("{} {}", concurrent::TABLE, concurrent::CHILDREN.replace("RULES", rules)),
         false => concurrent::TABLE.to_owned(),
     };
@@ -476,10 +494,10 @@ fn day_of_sessions(seed: u64, prepares: bool) -> String {
         if seed.is_multiple_of(3) { concurrent::with_global_indexes(&tables) } else { tables };
     let tables = tables.replace('\n', " ");
     let mut text = format!(
-        "seed {seed}\nnetwork latency 1ms..3ms\nsql {shape}, timeout 150ms\nat 100ms ann: run \"{tables}\"\n\
+        "seed {seed}\nnetwork latency 1ms..3ms\nsql {topology}, timeout 150ms\nat 100ms ann: run \"{tables}\"\n\
         nemesis {mix}, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s\n"
     );
-    for person in ["ann", "bob", "cyd"] {
+    for client in ["ann", "bob", "cyd"] {
         let (mut at, mut is_open) = (500, false);
         while at < 9_500 {
             let levels = ["read committed", "repeatable read", "serializable"];
@@ -500,16 +518,16 @@ fn day_of_sessions(seed: u64, prepares: bool) -> String {
                 1 => "rollback".to_owned(),
                 2 if is_open => format!("savepoint s{}", rng.below(2)),
                 3 if is_open => format!("rollback to s{}", rng.below(2)),
-                _ if is_linked => concurrent::linked(&mut rng),
+                _ if has_foreign_keys => concurrent::foreign_key_statement(&mut rng),
                 _ => concurrent::statement(&mut rng),
             };
             is_open = !matches!(&*line, "commit" | "rollback")
                 && !line.starts_with("prepare")
                 && (is_open || line.starts_with("begin"));
-            let _ = writeln!(text, "at {at}ms {person}: run \"{line}\"");
+            let _ = writeln!(text, "at {at}ms {client}: run \"{line}\"");
             at += rng.between(10, 300);
         }
-        let _ = writeln!(text, "at 12s {person}: run \"rollback\"");
+        let _ = writeln!(text, "at 12s {client}: run \"rollback\"");
     }
     if prepares {
         text += "every 310ms from 1s until 12s eve: run \"commit prepared 'p0'\"\n\
@@ -519,25 +537,25 @@ fn day_of_sessions(seed: u64, prepares: bool) -> String {
 }
 
 #[test]
-fn sessions_are_right_on_bad_days() {
+fn random_sessions_are_correct_under_faults() {
     let seeds = scale::seeds(8, 1..=40);
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     // Regression: with seed 441, statements acquired locks that a transaction was still releasing.
     for seed in seeds.into_iter().chain([441]) {
-        let text = day_of_sessions(seed, seed % 4 == 1);
+        let text = random_sessions(seed, seed % 4 == 1);
         let session = run_to_end(LABS, &text);
         let verdicts = session.verdicts();
-        let last = came(&session, "dan");
+        let last = client_results(&session, "dan");
         let is_answered = last.len() == 1 && !last[0].contains("Silent");
         if !is_answered || verdicts.iter().any(|it| it.holds != Some(true)) {
-            wrong.push(format!("{text}\n{last:?}\n{verdicts:?}"));
+            failures.push(format!("{text}\n{last:?}\n{verdicts:?}"));
         }
     }
-    assert!(wrong.is_empty(), "{} seeds fail, first: {}", wrong.len(), wrong[0]);
+    assert!(failures.is_empty(), "{} seeds fail, first: {}", failures.len(), failures[0]);
 }
 
 #[test]
-fn a_statement_without_a_transaction_is_seen_to_wait() {
+fn view_shows_blocked_autocommit_statement() {
     let session = run_to_end(
         LABS,
         &format!(
@@ -545,11 +563,14 @@ fn a_statement_without_a_transaction_is_seen_to_wait() {
         at 3s bob: run \"delete from accounts\"\nend 4s"
         ),
     );
-    assert_eq!(fact(&session).open, ["ann is in a transaction", "bob waits for ann"]);
+    assert_eq!(
+        cluster_view(&session).open_transactions,
+        ["ann is in a transaction", "bob waits for ann"]
+    );
 }
 
 #[test]
-fn nobody_inherits_the_options_of_a_session_that_ended_with_its_gateway() {
+fn gateway_restart_resets_session_options() {
     let session = run_to_end(
         LABS,
         &format!(
@@ -557,21 +578,21 @@ fn nobody_inherits_the_options_of_a_session_that_ended_with_its_gateway() {
         at 3s crash gateway\nat 4s restart gateway\nat 5s bob: run \"select count(*) from accounts\"\nend 6s"
         ),
     );
-    assert_eq!(came(&session, "bob"), ["4"]);
+    assert_eq!(client_results(&session, "bob"), ["4"]);
 }
 
 thread_local! {
-    static WATCHED: Cell<u32> = const { Cell::new(0) };
+    static ROWS_PROCESSED: Cell<u32> = const { Cell::new(0) };
 }
 
 /// Each row takes a microsecond.
-static IMPATIENT: Patience = Patience::new(|rows| {
-    WATCHED.set(WATCHED.get() + rows);
-    WATCHED.get() / 1_000
+static BUDGET: ExecutionBudget = ExecutionBudget::new(|rows| {
+    ROWS_PROCESSED.set(ROWS_PROCESSED.get() + rows);
+    ROWS_PROCESSED.get() / 1_000
 });
 
 #[test]
-fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
+fn dry_run_reports_progress_and_can_be_cancelled() {
     let session = run_to_end(
         LABS,
         "sql 3 shards, 2 replicas\n\
@@ -583,26 +604,30 @@ fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
     // The crash loses Bob's uncommitted writes.
     let mut before = session.clone();
     before.seek(shardlab_base::Time(1_900_000));
-    let tried = |person, text| {
-        WATCHED.set(0);
-        let session = if person == "bob" { &before } else { &session };
+    let try_statement = |client, text| {
+        ROWS_PROCESSED.set(0);
+        let session = if client == "bob" { &before } else { &session };
         let view = session.views::<Process>().next().expect("there is a gateway");
-        IMPATIENT.begin();
-        let came = rehearse(view, (person, text), &IMPATIENT);
-        assert_eq!(IMPATIENT.end(), WATCHED.get() > patience::ROWS, "{text}");
-        (came.as_ref().map(said), WATCHED.get())
+        BUDGET.begin();
+        let result = run_on_copy(view, (client, text), &BUDGET);
+        assert_eq!(BUDGET.end(), ROWS_PROCESSED.get() > budget::ROW_THRESHOLD, "{text}");
+        (result.as_ref().map(summarize), ROWS_PROCESSED.get())
     };
-    let says = |person, text| tried(person, text).0;
+    let summary = |client, text| try_statement(client, text).0;
     // Each row appears once, even if its node is down, and sessions see their own writes.
-    assert_eq!(says("ann", "select count(*) from t").as_deref(), Some("600"));
-    assert_eq!(says("bob", "select count(*) from t").as_deref(), Some("100"));
-    assert_eq!(says("ann", "delete from t where id = 200"), None, "it would wait for bob");
+    assert_eq!(summary("ann", "select count(*) from t").as_deref(), Some("600"));
+    assert_eq!(summary("bob", "select count(*) from t").as_deref(), Some("100"));
+    assert_eq!(summary("ann", "delete from t where id = 200"), None, "it would wait for bob");
     assert_eq!(
-        says("new", "insert into t values (0); select min(id) from t").as_deref(),
+        summary("new", "insert into t values (0); select min(id) from t").as_deref(),
         Some("0")
     );
-    assert_eq!(says("new", "select min(id) from t").as_deref(), Some("1"), "the run has changed");
-    let (count, rows) = tried("ann", "select count(*) from t a, t b where a.id <> b.id");
+    assert_eq!(
+        summary("new", "select min(id) from t").as_deref(),
+        Some("1"),
+        "the run has changed"
+    );
+    let (count, rows) = try_statement("ann", "select count(*) from t a, t b where a.id <> b.id");
     assert_eq!(count.as_deref(), Some("359400"));
     assert!((200_000..600_000).contains(&rows), "{rows} rows were told of");
     // Expensive on the shards, at the gateway, and across many rounds.
@@ -611,20 +636,24 @@ fn a_statement_is_tried_on_a_copy_with_progress_and_can_be_stopped() {
         "select count(*) from generate_series(1, 150000000)",
         "with recursive r (n) as (select 1 union all select n + i from r, generate_series(1, 900) i where (n + i) % 900 = 0) select count(*) from r",
     ] {
-        let (words, rows) = tried("ann", endless);
-        assert_eq!(words.as_deref(), Some("stopped: nobody waits for this any more"), "{endless}");
-        assert!(rows < patience::ROWS + 500_000, "{endless} went on for {rows} rows");
+        let (message, rows) = try_statement("ann", endless);
+        assert_eq!(
+            message.as_deref(),
+            Some("stopped: nobody waits for this any more"),
+            "{endless}"
+        );
+        assert!(rows < budget::ROW_THRESHOLD + 500_000, "{endless} went on for {rows} rows");
     }
 }
 
 #[test]
-fn a_statement_at_the_very_end_is_told_that_no_answer_comes() {
-    let told = |end| {
+fn statement_at_end_of_run_warns() {
+    let diagnostics = |end| {
         Session::open(LABS, &format!("sql 2 shards\nann: run \"select 1\"\nend {end}\n"))
             .diagnostics()
     };
     assert!(
-        matches!(&told("1s")[..], [it] if it.mild && it.message.contains("no answer will come"))
+        matches!(&diagnostics("1s")[..], [it] if it.is_warning && it.message.contains("no answer will come"))
     );
-    assert_eq!(told("2s"), []);
+    assert_eq!(diagnostics("2s"), []);
 }

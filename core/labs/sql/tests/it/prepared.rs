@@ -3,15 +3,15 @@
 use shardlab_testkit::run_to_end;
 
 use crate::LABS;
-use crate::cluster::came;
+use crate::cluster::client_results;
 
 const TABLE: &str =
     "create table t (id int primary key, n int); insert into t values (1, 0), (2, 0), (3, 0)";
 
 #[test]
-fn what_is_prepared_outlives_any_crash() {
-    let (mut kept, mut lost) = (0, 0);
-    for (who, end) in
+fn prepared_transactions_survive_crashes() {
+    let (mut survived, mut lost) = (0, 0);
+    for (node, end) in
         ["gateway", "n1"].into_iter().flat_map(|it| [(it, "commit"), (it, "rollback")])
     {
         for at in (0..16).flat_map(|it| [3_000_000 + it * 997, 4_000_000 + it * 997]) {
@@ -19,7 +19,7 @@ fn what_is_prepared_outlives_any_crash() {
                 "sql 2 shards, timeout 200ms\nnetwork latency 1ms\ndisk sync 3ms\n\
                 at 1s ann: run \"{TABLE}; alter table t shard by range (id) at (2); begin; update t set n = 1\"\n\
                 at 3s bob: run \"select 1\"\nat 3s ann: run \"prepare transaction 'a'\"\n\
-                at {at}us crash {who}\nat {}us restart {who}\n\
+                at {at}us crash {node}\nat {}us restart {node}\n\
                 at 4s bob: run \"{end} prepared 'a'\"\nat 5s bob: run \"{end} prepared 'a'\"\n\
                 at 6s cyd: run \"update t set n = n + 10; select sum(n) from t\"\nend 7s\nexpect right-answers\n",
                 at + 400_000
@@ -30,11 +30,12 @@ fn what_is_prepared_outlives_any_crash() {
                 "{text}{:?}",
                 session.verdicts()
             );
-            let is_prepared = came(&session, "ann").contains(&"PREPARE TRANSACTION".into());
-            *(if is_prepared { &mut kept } else { &mut lost }) += 1;
+            let is_prepared =
+                client_results(&session, "ann").contains(&"PREPARE TRANSACTION".into());
+            *(if is_prepared { &mut survived } else { &mut lost }) += 1;
             let sum = if is_prepared && end == "commit" { "33" } else { "30" };
-            assert_eq!(came(&session, "cyd"), ["UPDATE 3", sum], "{text}");
+            assert_eq!(client_results(&session, "cyd"), ["UPDATE 3", sum], "{text}");
         }
     }
-    assert!(kept > 70 && lost > 8, "{kept} kept, {lost} lost");
+    assert!(survived > 70 && lost > 8, "{survived} kept, {lost} lost");
 }

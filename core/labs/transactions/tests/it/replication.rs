@@ -1,57 +1,61 @@
 //! Transactions on a replicated database during failover.
 
 use shardlab_lab_transactions::Process;
-use shardlab_lab_transactions::fact::{DatabaseFact, StepFact, database};
-use shardlab_lab_transactions::history::Fate;
-use shardlab_lab_transactions::message::{Came, Row, Trouble};
+use shardlab_lab_transactions::fact::{DatabaseView, SessionStepView, database};
+use shardlab_lab_transactions::history::TransactionStatus;
+use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{metric, run_strict, scale};
 
 use crate::LABS;
 
-fn run(text: &str) -> (Session, DatabaseFact) {
+fn run(text: &str) -> (Session, DatabaseView) {
     let session = run_strict(LABS, text);
-    let fact = session.views::<Process>().find_map(database).expect("a database");
-    (session, fact)
+    let db = session.views::<Process>().find_map(database).expect("a database");
+    (session, db)
 }
 
-fn told(fact: &DatabaseFact) -> Vec<String> {
-    let of = |step: &StepFact| {
-        format!("{}: {} {:?}", fact.sessions[step.session], step.step.text(), step.came)
+fn transcript(db: &DatabaseView) -> Vec<String> {
+    let of = |step: &SessionStepView| {
+        format!("{}: {} {:?}", db.sessions[step.session], step.step.text(), step.result)
     };
-    fact.steps.iter().map(of).collect()
+    db.steps.iter().map(of).collect()
 }
 
 #[test]
-fn several_machines_say_what_one_says() {
+fn replicated_database_matches_single_node() {
     let steps = "t1: read x\nt2: write x = x + 1\nt1: write x = 5\nt2: commit\nt1: commit\nt3: read x y\nt3: commit\n";
     let (_, one) = run(&format!("database a: repeatable-read, x = 1, y = 1\n{steps}end 12s\n"));
     let (_, three) =
         run(&format!("database a: repeatable-read, x = 1, y = 1, 3 replicas\n{steps}end 12s\n"));
-    assert_eq!(told(&one), told(&three));
+    assert_eq!(transcript(&one), transcript(&three));
     assert!(one.steps.len() >= 7);
 }
 
 #[test]
-fn a_transaction_that_is_open_when_its_leader_falls_is_no_more() {
-    let (_, fact) = run("database a: repeatable-read, x = 1, 3 replicas\n\
+fn leader_crash_aborts_open_transactions() {
+    let (_, db) = run("database a: repeatable-read, x = 1, 3 replicas\n\
          t1: write x = 5\nat 1500ms crash leader\nat 4s t1: commit\nat 5s t2: read x\nend 8s\n");
-    assert!(matches!(fact.steps[1].came, Came::Failed(Trouble::Gone)), "{:?}", told(&fact));
     assert!(
-        matches!(&fact.steps[2].came, Came::Rows(rows) if rows[0].value == 1),
+        matches!(db.steps[1].result, StepResult::Failed(StepError::ConnectionLost)),
         "{:?}",
-        told(&fact)
+        transcript(&db)
     );
-    assert_eq!(fact.transactions[0].fate, Fate::Aborted);
+    assert!(
+        matches!(&db.steps[2].result, StepResult::Rows(rows) if rows[0].value == 1),
+        "{:?}",
+        transcript(&db)
+    );
+    assert_eq!(db.transactions[0].status, TransactionStatus::Aborted);
 }
 
 #[test]
-fn money_stays_the_same_whatever_befalls_the_machines() {
+fn workloads_stay_serializable_and_durable_under_faults() {
     for seed in scale::seeds(4, 1..=12) {
-        let deal = ["transfer", "increment", "add", "transfer for update"][seed as usize % 4];
+        let txn_kind = ["transfer", "increment", "add", "transfer for update"][seed as usize % 4];
         let total = if seed % 4 == 0 || seed % 4 == 3 { "total = 2000" } else { "total > 2000" };
         let (session, _) = run(&format!(
-            "seed {seed}\ndatabase a: serializable, 20 rows = 100, 8 clients {deal}, backoff 1ms..20ms, 3 replicas\n\
+            "seed {seed}\ndatabase a: serializable, 20 rows = 100, 8 clients {txn_kind}, backoff 1ms..20ms, 3 replicas\n\
              nemesis crash pause cut one-way lose duplicate reorder slow, every 300ms..1s, lasting 50ms..700ms, from 500ms, until 7s\n\
              expect {total}\nexpect commits > 100\nexpect serializable\nexpect recovered\nexpect drift = 0\nend 10s\n"
         ));
@@ -65,29 +69,33 @@ fn money_stays_the_same_whatever_befalls_the_machines() {
 
 /// Crashes the leader at each stage of a commit: request, disk write, replication and response.
 #[test]
-fn whoever_commits_while_the_leader_falls_learns_what_became_of_it() {
-    let mut fates = [0; 2];
+fn commit_outcome_is_reported_after_leader_crash() {
+    let mut counts = [0; 2];
     for after in (0..12_000).step_by(250) {
-        let (_, fact) = run(&format!(
+        let (_, db) = run(&format!(
             "database a: repeatable-read, x = 1, 3 replicas\nat 1s t1: write x = 5\nat 2s t1: commit\n\
              at {}us crash leader\nat 5s t2: read x\nend 8s\n",
             2_000_000 + after
         ));
-        let told = told(&fact);
-        let seen = fact.steps.iter().find_map(|step| match &step.came {
-            Came::Rows(rows) => Some(rows[0].value),
+        let lines = transcript(&db);
+        let seen = db.steps.iter().find_map(|step| match &step.result {
+            StepResult::Rows(rows) => Some(rows[0].value),
             _ => None,
         });
-        let fate = fact.transactions[0].fate;
-        assert_eq!(seen, Some(if fate == Fate::Committed { 5 } else { 1 }), "{after} {told:?}");
-        assert!(told.iter().any(|step| step.starts_with("t1: commit")), "{after} {told:?}");
-        fates[usize::from(fate == Fate::Committed)] += 1;
+        let status = db.transactions[0].status;
+        assert_eq!(
+            seen,
+            Some(if status == TransactionStatus::Committed { 5 } else { 1 }),
+            "{after} {lines:?}"
+        );
+        assert!(lines.iter().any(|step| step.starts_with("t1: commit")), "{after} {lines:?}");
+        counts[usize::from(status == TransactionStatus::Committed)] += 1;
     }
-    assert!(fates.iter().all(|count| *count > 2), "{fates:?}");
+    assert!(counts.iter().all(|count| *count > 2), "{counts:?}");
 }
 
 #[test]
-fn a_lost_disk_and_a_dark_room_cost_nothing_that_was_committed() {
+fn commits_survive_disk_wipe_and_full_outage() {
     for seed in 1..=8 {
         let (session, _) = run(&format!(
             "seed {seed}\ndatabase a: serializable, 20 rows = 100, 8 clients transfer, backoff 1ms..20ms, 3 replicas\n\
@@ -102,7 +110,7 @@ fn a_lost_disk_and_a_dark_room_cost_nothing_that_was_committed() {
 
 /// Uses enough commits for the earliest transactions to be garbage-collected.
 #[test]
-fn every_commit_of_a_session_outlives_a_fall() {
+fn session_commits_survive_a_crash() {
     for replicas in [1, 3] {
         for commits in [16, 17, 40] {
             let mut text =
@@ -113,11 +121,11 @@ fn every_commit_of_a_session_outlives_a_fall() {
             }
             text += "at 20s crash n1 n2 n3\nat 21s restart n1 n2 n3\nat 25s t2: begin\nat 26s t2: read x\n";
             let text = if replicas == 1 { text.replace("n1 n2 n3", "n1") } else { text };
-            let (session, fact) = run(&format!("{text}expect recovered\n"));
+            let (session, db) = run(&format!("{text}expect recovered\n"));
             assert_eq!(session.verdicts()[0].holds, Some(true), "{commits}");
-            let last = fact.steps.last().map(|step| step.came.clone());
-            let rows = Vec::from([Row { name: "x".into(), value: commits }]);
-            assert_eq!(last, Some(Came::Rows(rows)), "{commits} commits on {replicas}");
+            let last = db.steps.last().map(|step| step.result.clone());
+            let rows = Vec::from([NamedRow { name: "x".into(), value: commits }]);
+            assert_eq!(last, Some(StepResult::Rows(rows)), "{commits} commits on {replicas}");
         }
     }
 }
@@ -126,25 +134,25 @@ fn every_commit_of_a_session_outlives_a_fall() {
 #[test]
 fn no_step_is_answered_before_a_majority_has_it() {
     for seed in 1..=30 {
-        let (_, fact) = run(&format!(
+        let (_, db) = run(&format!(
             "seed {seed}\nend 10s\ndatabase a: read-committed, x = 10, 3 replicas\nnetwork latency 5ms\n\
              at 2s t1: write x = 11\nat 4004ms cut leader | others\nat 4s t1: commit\nat 5s heal\n\
              at 6s t2: read x\n"
         ));
-        let told = told(&fact);
-        let commit = fact.steps.iter().find(|step| step.step.text() == "commit");
-        let came = &commit.unwrap_or_else(|| panic!("{seed} {told:?}")).came;
-        let seen = matches!(came, Came::Ended(true)).then_some(11).unwrap_or(10);
-        let rows = Vec::from([Row { name: "x".into(), value: seen }]);
+        let lines = transcript(&db);
+        let commit = db.steps.iter().find(|step| step.step.text() == "commit");
+        let result = &commit.unwrap_or_else(|| panic!("{seed} {lines:?}")).result;
+        let seen = matches!(result, StepResult::Ended(true)).then_some(11).unwrap_or(10);
+        let rows = Vec::from([NamedRow { name: "x".into(), value: seen }]);
         assert!(
-            fact.steps.iter().any(|step| step.came == Came::Rows(rows.clone())),
-            "{seed} {told:?}"
+            db.steps.iter().any(|step| step.result == StepResult::Rows(rows.clone())),
+            "{seed} {lines:?}"
         );
     }
 }
 
 #[test]
-fn a_row_that_was_deleted_before_a_fall_has_not_vanished() {
+fn delete_before_crash_is_not_an_anomaly() {
     let (session, _) = run("end 8s\ndatabase a: serializable, x = 1, y = 1\n\
          at 1s t1: remove x\nat 1100ms t1: commit\nat 2s crash n1\nat 2500ms restart n1\n\
          at 4s t2: begin\nat 4100ms t2: read x y\nat 4200ms t2: read all\nat 4300ms t2: commit\nexpect serializable\n");
@@ -153,7 +161,7 @@ fn a_row_that_was_deleted_before_a_fall_has_not_vanished() {
 }
 
 #[test]
-fn a_machine_that_stays_off_costs_no_throughput() {
+fn throughput_holds_with_one_replica_down() {
     let commits = |fault: &str| {
         let (session, _) = run(&format!(
             "seed 2\nend 12s\ndatabase a: read-committed, 10 rows = 100, 30 clients add, backoff 1ms..20ms, 3 replicas\n\
@@ -167,14 +175,13 @@ fn a_machine_that_stays_off_costs_no_throughput() {
 
 #[test]
 fn slow_links_need_a_longer_election() {
-    let (_, fact) =
-        run("end 20s\ndatabase a: read-committed, x = 1, 3 replicas, election 1s..2s\n\
+    let (_, db) = run("end 20s\ndatabase a: read-committed, x = 1, 3 replicas, election 1s..2s\n\
          network latency 160ms\nat 8s t1: write x = 2\nat 10s t1: commit\n");
-    assert_eq!(fact.transactions[0].fate, Fate::Committed);
+    assert_eq!(db.transactions[0].status, TransactionStatus::Committed);
 }
 
 #[test]
-fn what_a_session_writes_beside_clients_is_no_drift() {
+fn session_writes_do_not_count_as_drift() {
     for replicas in [1, 3] {
         let (session, _) = run(&format!(
             "end 6s\ndatabase a: read-committed, x = 1000, y = 1000, z = 1000, 30 clients add, {replicas} replicas\n\
@@ -187,24 +194,24 @@ fn what_a_session_writes_beside_clients_is_no_drift() {
 
 /// The old leader's clock is slow, so it keeps serving after the majority has elected another.
 #[test]
-fn what_a_deposed_leader_answers_is_in_the_history() {
-    let (session, fact) =
+fn history_includes_deposed_leader_responses() {
+    let (session, db) =
         run("end 12s\ndatabase a: serializable, x = 1, 3 replicas, election 1s..1400ms\n\
          at 3s t1: read x\nat 3100ms clock leader drift -50%\nat 4s cut n2 | n1 n3\n\
          at 5600ms t1: write x = 2\nat 5650ms t2: read x\nat 7s heal\nat 9s t1: commit\n");
     let events = session.events(0, 100_000);
     let opened =
         events.iter().rfind(|event| event.text.contains("is open with")).expect("it opens");
-    assert_eq!(fact.steps.len(), 4, "{:?}", told(&fact));
-    assert!(opened.at > fact.steps[0].at && opened.at < fact.steps[1].at, "{opened:?}");
-    assert_eq!((&fact.steps[1].came, fact.steps[1].transaction), (&Came::Changed(1), Some(0)));
-    assert_eq!(fact.steps[2].read, [(0, 0)]);
-    assert!(fact.transactions.iter().all(|it| it.fate == Fate::Aborted));
+    assert_eq!(db.steps.len(), 4, "{:?}", transcript(&db));
+    assert!(opened.at > db.steps[0].at && opened.at < db.steps[1].at, "{opened:?}");
+    assert_eq!((&db.steps[1].result, db.steps[1].transaction), (&StepResult::Changed(1), Some(0)));
+    assert_eq!(db.steps[2].read, [(0, 0)]);
+    assert!(db.transactions.iter().all(|it| it.status == TransactionStatus::Aborted));
 }
 
 /// A single client has no conflicts, so only a timeout aborts a transaction.
 #[test]
-fn a_commit_without_an_answer_is_unknown_and_no_abort() {
+fn unacknowledged_commit_is_unknown_not_aborted() {
     let mut unknown = 0;
     for at in 100..112 {
         let (session, _) = run(&format!(
@@ -233,7 +240,7 @@ fn wiping_all_disks_is_a_loss() {
 #[test]
 fn a_bank_keeps_its_total_under_the_full_nemesis() {
     let seeds = scale::seeds(7, 0..=6);
-    let (mut commits, mut broken) = (0, Vec::new());
+    let (mut commits, mut violations) = (0, Vec::new());
     for &seed in &seeds {
         let rules = [
             "serializable",
@@ -256,12 +263,12 @@ fn a_bank_keeps_its_total_under_the_full_nemesis() {
         while !session.compute(100_000) {}
         commits += metric(&session, "commits") as usize;
         // A mild fault schedule may never take the database down.
-        let wrong = session
+        let failed = session
             .verdicts()
             .into_iter()
             .filter(|it| it.holds != Some(true) && it.measured != "nothing lost");
-        broken.extend(wrong.map(|it| format!("seed {seed}: {it:?}")));
+        violations.extend(failed.map(|it| format!("seed {seed}: {it:?}")));
     }
     println!("{commits} commits");
-    assert!(broken.is_empty() && commits > 50 * seeds.len(), "{}", broken.join("\n"));
+    assert!(violations.is_empty() && commits > 50 * seeds.len(), "{}", violations.join("\n"));
 }

@@ -2,10 +2,10 @@
 
 use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
-use shardlab_lab_transactions::fact::{DatabaseFact, database, side_by_side};
-use shardlab_lab_transactions::history::Fate;
-use shardlab_lab_transactions::message::Came;
-use shardlab_lab_transactions::message::Trouble;
+use shardlab_lab_transactions::fact::{DatabaseView, align_steps, database};
+use shardlab_lab_transactions::history::TransactionStatus;
+use shardlab_lab_transactions::message::StepError;
+use shardlab_lab_transactions::message::StepResult;
 use shardlab_lab_transactions::view_model::zipf_exponent;
 use shardlab_lab_transactions::{columns, explain, hermitage, level};
 use shardlab_runtime::scenario::rewrite::Edit;
@@ -18,16 +18,16 @@ use crate::LABS;
 const SKEW: &str = "database a: repeatable-read, x = 1, y = 1\ndatabase b: serializable, x = 1, y = 1\n\
     t1: read x y\nt2: read x y\nt1: write x = 0\nt2: write y = 0\nt1: commit\nt2: commit\nend 8s\n";
 
-fn played(text: &str) -> Option<DatabaseFact> {
+fn run_database(text: &str) -> Option<DatabaseView> {
     run_strict(LABS, text).views::<Process>().find_map(database)
 }
 
-fn facts(session: &Session) -> Vec<DatabaseFact> {
+fn views(session: &Session) -> Vec<DatabaseView> {
     session.views::<Process>().filter_map(database).collect()
 }
 
 #[test]
-fn a_step_reads_as_it_is_told() {
+fn step_syntax_round_trips() {
     for step in [
         "begin",
         "begin serializable",
@@ -59,22 +59,22 @@ fn a_step_reads_as_it_is_told() {
         "rollback to a",
         "release a",
     ] {
-        let (scenario, problems) = parse(LABS, &format!("database x = 1\nt1: {step}\n"));
-        assert_eq!(problems, [], "{step}");
-        let Some(Command::Own(order)) = scenario.statements.first().map(|it| &it.what) else {
+        let (scenario, diagnostics) = parse(LABS, &format!("database x = 1\nt1: {step}\n"));
+        assert_eq!(diagnostics, [], "{step}");
+        let Some(Command::Lab(admin)) = scenario.statements.first().map(|it| &it.command) else {
             panic!("{step} is an order");
         };
-        let deed = order.own.get::<Process>().expect("of a database");
-        assert_eq!((&*deed.session, deed.step.text().as_str()), ("t1", step));
+        let command = admin.command.get::<Process>().expect("of a database");
+        assert_eq!((&*command.session, command.step.text().as_str()), ("t1", step));
     }
 }
 
 #[test]
-fn steps_come_one_after_the_other() {
+fn untimed_steps_run_one_second_apart() {
     let text = "database x = 1\nt1: read x\nafter 0ms say \"Now.\"\nt1: write x = 2\nat 5s t2: read x\n\
                 t1: commit\nwhen committed t2: commit\n";
-    let (scenario, problems) = parse(LABS, text);
-    assert_eq!(problems, []);
+    let (scenario, diagnostics) = parse(LABS, text);
+    assert_eq!(diagnostics, []);
     let times: Vec<u64> = scenario
         .statements
         .iter()
@@ -84,8 +84,8 @@ fn steps_come_one_after_the_other() {
 }
 
 #[test]
-fn what_cannot_be_meant_is_told_where_it_stands() {
-    for (text, marked, said) in [
+fn syntax_errors_have_spans() {
+    for (text, marked, expected) in [
         ("database x = 1\ncommit", "commit", "Who does it? Such as: t1: commit"),
         ("database x = 1\nt1: read", "read", "missing here: the name of a row"),
         ("database x = 1\nt1: write x 2", "2", "Here should be ="),
@@ -102,111 +102,121 @@ fn what_cannot_be_meant_is_told_where_it_stands() {
         ("database x = 1\nz.t1: commit", "z.t1: commit", "There is no cluster \"z\""),
         ("database x = 1\nexpect value(z) = 1", "z", "Nothing is called \"z\""),
     ] {
-        let (_, problems) = parse(LABS, text);
-        assert_eq!(problems.len(), 1, "{text}: {problems:?}");
-        let problem = &problems[0];
-        let found = text[problem.start as usize..problem.end as usize].trim_end();
-        assert!(found == marked && problem.message.contains(said), "{text}: {found} {problem:?}");
+        let (_, diagnostics) = parse(LABS, text);
+        assert_eq!(diagnostics.len(), 1, "{text}: {diagnostics:?}");
+        let diagnostic = &diagnostics[0];
+        let found = text[diagnostic.start as usize..diagnostic.end as usize].trim_end();
+        assert!(
+            found == marked && diagnostic.message.contains(expected),
+            "{text}: {found} {diagnostic:?}"
+        );
     }
 }
 
 #[test]
-fn one_interleaving_stands_side_by_side() {
+fn steps_align_across_databases() {
     let session = run_strict(LABS, SKEW);
-    let facts = facts(&session);
-    let lines = side_by_side(&facts);
+    let views = views(&session);
+    let lines = align_steps(&views);
     assert_eq!(lines.len(), 6);
-    let came = |column: usize, line: usize| {
-        let place = lines[line].cells[column].expect("it was tried");
-        &facts[column].steps[place].came
+    let result = |column: usize, line: usize| {
+        let index = lines[line].cells[column].expect("it was tried");
+        &views[column].steps[index].result
     };
-    assert_eq!(came(0, 5), &Came::Ended(true));
-    assert!(matches!(came(1, 5), Came::Failed(_)), "{:?}", came(1, 5));
-    assert_eq!(facts[0].findings[0].text(), "write skew on x, y");
-    assert!(!facts[0].is_serializable && facts[1].is_serializable);
-    assert_eq!(facts[1].findings, []);
+    assert_eq!(result(0, 5), &StepResult::Ended(true));
+    assert!(matches!(result(1, 5), StepResult::Failed(_)), "{:?}", result(1, 5));
+    assert_eq!(views[0].findings[0].text(), "write skew on x, y");
+    assert!(!views[0].is_serializable && views[1].is_serializable);
+    assert_eq!(views[1].findings, []);
 }
 
 #[test]
-fn a_moment_knows_nothing_of_what_comes() {
+fn view_excludes_future_events() {
     let mut session = run_strict(LABS, SKEW);
     session.seek(Time(3_500_000));
-    let before = facts(&session);
+    let before = views(&session);
     assert_eq!(before[0].steps.len(), 3);
-    assert_eq!(before[0].transactions[0].fate, Fate::Open);
+    assert_eq!(before[0].transactions[0].status, TransactionStatus::Open);
     let x = &before[0].rows[0];
-    assert_eq!((x.versions.len(), x.versions[1].fate), (2, Fate::Open));
+    assert_eq!((x.versions.len(), x.versions[1].status), (2, TransactionStatus::Open));
     let hash = session.hash();
     session.seek(session.end());
-    assert_eq!(facts(&session)[0].rows[0].versions[1].fate, Fate::Committed);
+    assert_eq!(views(&session)[0].rows[0].versions[1].status, TransactionStatus::Committed);
     assert_eq!(session.hash(), hash);
 }
 
 #[test]
-fn a_step_can_be_added_at_the_moment() {
+fn step_can_be_inserted_at_current_time() {
     let mut session = run_strict(LABS, "database x = 1\nt1: write x = 2\nend 4s\n");
     session.seek(Time(2_500_000));
-    session.act("t1: commit");
+    session.insert_statement("t1: commit");
     assert!(session.text().contains("at 2.5s  t1: commit"), "{}", session.text());
     while !session.compute(1_000) {}
     session.seek(session.end());
-    assert_eq!(facts(&session)[0].transactions[0].fate, Fate::Committed);
+    assert_eq!(views(&session)[0].transactions[0].status, TransactionStatus::Committed);
 }
 
 #[test]
-fn who_waits_does_its_next_steps_when_it_goes_on() {
+fn blocked_session_queues_later_steps() {
     let session = run_strict(
         LABS,
         "database x = 1\nt1: write x = 2\nt2: write x = 3\nt2: commit\nt1: commit\nend 6s\n",
     );
-    let facts = facts(&session);
-    let waited = &facts[0].steps[1];
-    assert_eq!((waited.waited.len(), waited.until), (1, Some(2)));
-    assert_eq!(facts[0].rows[0].versions.last().and_then(|it| it.value), Some(3));
-    assert!(facts[0].transactions.iter().all(|it| it.fate == Fate::Committed));
+    let views = views(&session);
+    let waited = &views[0].steps[1];
+    assert_eq!((waited.blocked_by.len(), waited.until), (1, Some(2)));
+    assert_eq!(views[0].rows[0].versions.last().and_then(|it| it.value), Some(3));
+    assert!(views[0].transactions.iter().all(|it| it.status == TransactionStatus::Committed));
 }
 
 #[test]
-fn what_was_committed_survives_and_nothing_else() {
+fn only_committed_writes_survive_a_crash() {
     let text = "database x = 1, y = 1\nt1: write x = 2\nt1: commit\nt2: write y = 2\nat 3500ms crash n1\n\
                 at 3800ms restart n1\nt2: commit\nt2: read x y\nt2: commit\nend 8s\n";
     let session = run_strict(LABS, text);
-    let facts = facts(&session);
-    let read = facts[0].steps.iter().find_map(|step| match &step.came {
-        Came::Rows(rows) => Some(rows.iter().map(|row| row.value).collect::<Vec<_>>()),
+    let views = views(&session);
+    let read = views[0].steps.iter().find_map(|step| match &step.result {
+        StepResult::Rows(rows) => Some(rows.iter().map(|row| row.value).collect::<Vec<_>>()),
         _ => None,
     });
     assert_eq!(read, Some(vec![2, 1]));
-    assert_eq!(facts[0].transactions[1].fate, Fate::Aborted);
-    assert!(facts[0].findings.is_empty(), "{:?}", facts[0].findings);
+    assert_eq!(views[0].transactions[1].status, TransactionStatus::Aborted);
+    assert!(views[0].findings.is_empty(), "{:?}", views[0].findings);
 }
 
 #[test]
-fn what_a_savepoint_takes_back_counts_for_nobody() {
+fn savepoint_rollback_aborts_its_versions() {
     let text = "database x = 1, y = 1\nt1: write x = 2\nt1: savepoint a\nt1: write y = 2\nt2: write y = 3\n\
                 t1: insert x = 9\nt1: read y\nt1: rollback to a\nt1: commit\nt2: commit\nend 11s\n";
     let session = run_strict(LABS, text);
-    let facts = facts(&session);
-    let fates = |row: usize| -> Vec<(Option<i64>, Fate)> {
-        facts[0].rows[row].versions.iter().map(|it| (it.value, it.fate)).collect()
+    let views = views(&session);
+    let statuses = |row: usize| -> Vec<(Option<i64>, TransactionStatus)> {
+        views[0].rows[row].versions.iter().map(|it| (it.value, it.status)).collect()
     };
-    assert_eq!(fates(0), [(Some(1), Fate::Committed), (Some(2), Fate::Committed)]);
-    let last = [(Some(1), Fate::Committed), (Some(2), Fate::Aborted), (Some(3), Fate::Committed)];
-    assert_eq!(fates(1), last);
+    assert_eq!(
+        statuses(0),
+        [(Some(1), TransactionStatus::Committed), (Some(2), TransactionStatus::Committed)]
+    );
+    let last = [
+        (Some(1), TransactionStatus::Committed),
+        (Some(2), TransactionStatus::Aborted),
+        (Some(3), TransactionStatus::Committed),
+    ];
+    assert_eq!(statuses(1), last);
     // The error releases the row lock, so t2 resumes at that step.
-    assert_eq!((facts[0].steps[3].waited.len(), facts[0].steps[3].until), (1, Some(4)));
-    assert!(facts[0].findings.is_empty(), "{:?}", facts[0].findings);
-    assert_eq!(number(&session, "total"), 5);
+    assert_eq!((views[0].steps[3].blocked_by.len(), views[0].steps[3].until), (1, Some(4)));
+    assert!(views[0].findings.is_empty(), "{:?}", views[0].findings);
+    assert_eq!(metric_value(&session, "total"), 5);
     // Reading a rolled-back version is a dirty read even if its writer commits.
     let dirty = run_strict(
         LABS,
         "database like locking read-uncommitted, x = 1\nt1: savepoint a\nt1: write x = 2\nt2: read x\n\
                 t1: rollback to a\nt1: commit\nt2: commit\nend 8s\n",
     );
-    let found: Vec<String> = self::facts(&dirty)[0]
+    let found: Vec<String> = self::views(&dirty)[0]
         .findings
         .iter()
-        .map(shardlab_lab_transactions::verdict::Finding::text)
+        .map(shardlab_lab_transactions::verdict::AnomalyFinding::text)
         .collect();
     assert_eq!(found, ["dirty read on x"]);
 }
@@ -219,68 +229,72 @@ const BANK: &str = "end 2s\nnetwork latency 1ms\n\
     database careless: read-committed, 20 rows = 100, 12 clients transfer\n\
     nemesis crash pause lose slow, every 100ms..500ms, lasting 20ms..200ms, from 200ms, until 1500ms\n";
 
-fn number(session: &Session, name: &str) -> i64 {
+fn metric_value(session: &Session, name: &str) -> i64 {
     let all = session.final_metrics();
     let found = all.iter().find(|metric| metric.name == name);
     found.unwrap_or_else(|| panic!("no {name}")).value / 1_000_000
 }
 
 #[test]
-fn money_stays_the_same_whatever_falls() {
-    let mut astray = 0;
+fn transfers_preserve_total_under_faults() {
+    let mut drifted = 0;
     let seeds = scale::seeds(4, 1..=40);
     for seed in &seeds {
         let session = run_strict(LABS, &format!("seed {seed}\n{BANK}"));
         for name in ["serializable", "optimistic", "locks", "reserved"] {
-            assert_eq!(number(&session, &format!("total({name})")), 2_000, "{name}, seed {seed}");
-            assert!(number(&session, &format!("commits({name})")) > 50, "{name}, seed {seed}");
+            assert_eq!(
+                metric_value(&session, &format!("total({name})")),
+                2_000,
+                "{name}, seed {seed}"
+            );
+            assert!(
+                metric_value(&session, &format!("commits({name})")) > 50,
+                "{name}, seed {seed}"
+            );
         }
-        for fact in facts(&session) {
-            let found: Vec<String> = fact
+        for db in views(&session) {
+            let found: Vec<String> = db
                 .findings
                 .iter()
-                .map(shardlab_lab_transactions::verdict::Finding::text)
+                .map(shardlab_lab_transactions::verdict::AnomalyFinding::text)
                 .collect();
-            let is_astray = fact.name == "careless" && number(&session, "drift(careless)") > 0;
-            assert!(
-                fact.is_serializable != is_astray || fact.name == "careless",
-                "{seed} {found:?}"
-            );
+            let has_drift = db.name == "careless" && metric_value(&session, "drift(careless)") > 0;
+            assert!(db.is_serializable != has_drift || db.name == "careless", "{seed} {found:?}");
             let lost = found.iter().any(|it| it.starts_with("lost update"));
-            assert!(lost || !is_astray, "{seed}: {found:?}");
+            assert!(lost || !has_drift, "{seed}: {found:?}");
         }
-        astray += usize::from(number(&session, "drift(careless)") > 0);
+        drifted += usize::from(metric_value(&session, "drift(careless)") > 0);
     }
     assert!(
-        scale::is_replay() || 4 * astray > 3 * seeds.len(),
-        "read committed loses updates in only {astray} runs"
+        scale::is_replay() || 4 * drifted > 3 * seeds.len(),
+        "read committed loses updates in only {drifted} runs"
     );
 }
 
 #[test]
-fn what_was_told_too_early_is_missed_after_a_crash() {
+fn early_commit_bug_loses_writes() {
     let text = "end 2s\nnetwork latency 1ms\ndisk sync 20ms\ndatabase a: read-committed, 4 rows, 8 clients add\n\
         at 1s crash n1\nafter 100ms restart n1\n";
     let session = run_strict(LABS, text);
-    assert_eq!(number(&session, "drift"), 0);
-    assert!(number(&session, "total") >= number(&session, "commits"));
+    assert_eq!(metric_value(&session, "drift"), 0);
+    assert!(metric_value(&session, "total") >= metric_value(&session, "commits"));
     let session = run_strict(LABS, &format!("{text}bug early-commit\n"));
-    assert!(number(&session, "drift") > 0);
-    assert!(number(&session, "total") < number(&session, "commits"));
+    assert!(metric_value(&session, "drift") > 0);
+    assert!(metric_value(&session, "total") < metric_value(&session, "commits"));
 }
 
 #[test]
-fn clients_are_set_up_in_a_line() {
-    let (scenario, problems) = parse(
+fn parses_workload_options() {
+    let (scenario, diagnostics) = parse(
         LABS,
         "database a: like mysql, x = 1, 9 rows = 10, 3 clients transfer for update, zipf 0.99, backoff 1ms..50ms\n",
     );
-    assert_eq!(problems, []);
+    assert_eq!(diagnostics, []);
     let spec = scenario.clusters[0].kind.get::<Process>().expect("a database");
     assert_eq!(spec.rows.len(), 10);
-    let load = spec.load.expect("clients");
-    assert_eq!((load.clients, load.locks), (3, true));
-    for (text, told) in [
+    let workload = spec.workload.expect("clients");
+    assert_eq!((workload.clients, workload.for_update), (3, true));
+    for (text, expected) in [
         ("3 clients", "What do they do?"),
         ("3 clients dance", "dance"),
         ("3 clients add", "On which rows"),
@@ -290,45 +304,52 @@ fn clients_are_set_up_in_a_line() {
         ("r1 = 5, 3 rows", "There is a row r1"),
         ("900 clients add", "500"),
     ] {
-        let (_, problems) = parse(LABS, &format!("database a: {text}\n"));
-        assert!(problems.iter().any(|it| it.message.contains(told)), "{text}: {problems:?}");
+        let (_, diagnostics) = parse(LABS, &format!("database a: {text}\n"));
+        assert!(
+            diagnostics.iter().any(|it| it.message.contains(expected)),
+            "{text}: {diagnostics:?}"
+        );
     }
 }
 
 #[test]
 fn an_abort_and_a_dependency_name_their_two_statements() {
-    let facts = facts(&run_strict(LABS, SKEW));
+    let views = views(&run_strict(LABS, SKEW));
     assert_eq!(
-        facts[1].steps[5].met.text.as_deref(),
+        views[1].steps[5].conflict.text.as_deref(),
         Some("its \"read x y\" met t1's \"write x = 0\" on x")
     );
-    let link = facts[0].findings[0].links.iter().find(|link| link.key == "y").expect("an edge");
-    assert_eq!(explain::witnesses(&facts[0], link), Some([(0, Some(1)), (3, Some(0))]));
+    let link = views[0].findings[0].links.iter().find(|link| link.key == "y").expect("an edge");
+    assert_eq!(explain::witnesses(&views[0], link), Some([(0, Some(1)), (3, Some(0))]));
 }
 
 #[test]
-fn a_screen_sees_locks_and_the_watermark() {
+fn view_shows_locks_and_watermark() {
     for rules in ["repeatable-read", "like mysql"] {
         let text = format!(
             "end 7s\ndatabase {rules}, x = 1\nt1: read x\nt2: write x = 2\nt2: commit\nt3: write x = 3\nt4: write x = 4\n"
         );
-        let fact = played(&text).expect("it runs");
+        let db = run_database(&text).expect("it runs");
         let locks: Vec<_> =
-            fact.locks.iter().map(|it| (&*it.session, &*it.on, it.granted)).collect();
+            db.locks.iter().map(|it| (&*it.session, &*it.target, it.granted)).collect();
         assert_eq!(locks, [("t3", "x", true), ("t4", "x", false)]);
-        assert_eq!(fact.watermark, Some(("t1".into(), 2)));
+        assert_eq!(db.watermark, Some(("t1".into(), 2)));
     }
 }
 
 #[test]
-fn the_past_is_gone_after_a_restart() {
+fn restart_discards_old_snapshots() {
     let text = "end 7s\ndatabase x = 1, timestamps hybrid\nt1: write x = 2\nt1: commit\nat 3s crash n1\nat 3500ms restart n1\n\
         at 4s t2: begin as of 1s\nt2: begin as of commit 0\nt2: begin as of 4s\n";
-    let came: Vec<Came> =
-        played(text).expect("it runs").steps.drain(2..).map(|it| it.came).collect();
+    let result: Vec<StepResult> =
+        run_database(text).expect("it runs").steps.drain(2..).map(|it| it.result).collect();
     assert_eq!(
-        came,
-        [Came::Failed(Trouble::NoSnapshot), Came::Failed(Trouble::Timestamps), Came::Begun]
+        result,
+        [
+            StepResult::Failed(StepError::NoSnapshot),
+            StepResult::Failed(StepError::WrongTimestampKind),
+            StepResult::Begun
+        ]
     );
 }
 
@@ -336,12 +357,16 @@ fn the_past_is_gone_after_a_restart() {
 fn the_computed_table_of_hermitage_is_the_published_one() {
     for (_, level, _) in level::LEVELS {
         for (column, anomaly) in hermitage::ANOMALIES.into_iter().enumerate() {
-            let cell = hermitage::cell(*level, column, played).expect("it runs");
-            let differs = cell.published.is_some_and(|mark| mark != cell.mark.sign());
-            assert_eq!(differs, hermitage::reason(*level, anomaly).is_some(), "{anomaly} {cell:?}");
-            let fact = played(&cell.text).expect("it runs");
-            for link in fact.findings.iter().flat_map(|it| &it.links) {
-                assert!(explain::witnesses(&fact, link).is_some(), "{link:?} {}", cell.text);
+            let cell = hermitage::cell(*level, column, run_database).expect("it runs");
+            let differs = cell.published.is_some_and(|mark| mark != cell.mark.symbol());
+            assert_eq!(
+                differs,
+                hermitage::known_difference(*level, anomaly).is_some(),
+                "{anomaly} {cell:?}"
+            );
+            let db = run_database(&cell.text).expect("it runs");
+            for link in db.findings.iter().flat_map(|it| &it.links) {
+                assert!(explain::witnesses(&db, link).is_some(), "{link:?} {}", cell.text);
             }
         }
     }
@@ -350,12 +375,12 @@ fn the_computed_table_of_hermitage_is_the_published_one() {
 #[test]
 fn sessions_can_be_written_as_columns() {
     let (rows, steps) =
-        columns::read("x = 1\nann | bob\n---|---\nread x; |\n | write x = 2\ncommit | commit\n");
+        columns::parse("x = 1\nann | bob\n---|---\nread x; |\n | write x = 2\ncommit | commit\n");
     assert_eq!(
         (rows, &*steps),
         ("x = 1", "ann: read x\nbob: write x = 2\nann: commit\nbob: commit")
     );
-    assert_eq!(columns::read("read x\n\tread y"), ("", "t1: read x\nt2: read y".to_owned()));
+    assert_eq!(columns::parse("read x\n\tread y"), ("", "t1: read x\nt2: read y".to_owned()));
 }
 
 #[test]
@@ -375,36 +400,39 @@ fn each_workload_of_ycsb_writes_its_share_and_survives_a_crash() {
             "{letter} {:?}",
             session.verdicts()
         );
-        let writes = 100 * number(&session, "total") / number(&session, "commits");
+        let writes = 100 * metric_value(&session, "total") / metric_value(&session, "commits");
         assert!(share.contains(&writes), "{letter}: {writes} %");
-        assert_eq!(facts(&session)[0].rows.len() > 30, matches!(letter, "d" | "e"));
+        assert_eq!(views(&session)[0].rows.len() > 30, matches!(letter, "d" | "e"));
     }
 }
 
 #[test]
-fn the_graph_lights_only_the_cycle() {
-    let fact = played(&SKEW.replace("end 8s", "t3: read x\nt3: commit\nend 9s")).expect("it runs");
-    let mut edges: Vec<_> =
-        explain::dependencies(&fact).iter().map(|(it, is_lit)| (it.from, it.to, *is_lit)).collect();
+fn graph_highlights_only_the_cycle() {
+    let db =
+        run_database(&SKEW.replace("end 8s", "t3: read x\nt3: commit\nend 9s")).expect("it runs");
+    let mut edges: Vec<_> = explain::dependencies(&db)
+        .iter()
+        .map(|(it, in_anomaly)| (it.from, it.to, *in_anomaly))
+        .collect();
     edges.sort_unstable();
     assert_eq!(edges, [(0, 1, true), (0, 2, false), (1, 0, true)]);
 }
 
 #[test]
-fn a_deadlock_tells_its_cycle() {
-    for book in ["postgres", "locking"] {
+fn deadlock_reports_its_cycle() {
+    for product in ["postgres", "locking"] {
         let text = format!(
-            "end 7s\ndatabase like {book}, x = 1, y = 1, z = 1\n\
+            "end 7s\ndatabase like {product}, x = 1, y = 1, z = 1\n\
              t1: remove x\nt2: remove y\nt3: remove z\nt1: remove y\nt2: remove z\nt3: remove x\n"
         );
-        let cycle =
-            [("t3", "x"), ("t1", "y"), ("t2", "z")].map(|(who, row)| (who.into(), row.into()));
-        assert_eq!(played(&text).expect("it runs").steps[5].met.cycle, cycle);
+        let cycle = [("t3", "x"), ("t1", "y"), ("t2", "z")]
+            .map(|(session, row)| (session.into(), row.into()));
+        assert_eq!(run_database(&text).expect("it runs").steps[5].conflict.cycle, cycle);
     }
 }
 
 #[test]
-fn each_refused_client_is_told_which_two_statements_met() {
+fn aborts_name_the_conflicting_statements() {
     for rules in [
         "repeatable-read",
         "serializable, 3 replicas",
@@ -427,12 +455,12 @@ fn each_refused_client_is_told_which_two_statements_met() {
             let name = if own.contains("client 1") { "client 2's" } else { "client 1's" };
             assert!(other.starts_with(name) && other.ends_with("on r1"), "{rules}: {}", event.text);
         }
-        assert!(facts(&session)[0].conflict.is_some());
+        assert!(views(&session)[0].conflict.is_some());
     }
 }
 
 #[test]
-fn the_sliders_lead_from_one_row_to_a_zipf_over_many() {
+fn row_count_and_skew_edits_change_contention() {
     let mut session = run_strict(
         LABS,
         "end 300ms\nnetwork latency 1ms\ndatabase serializable, 9 rows, 8 clients transfer, zipf 1, backoff 1ms..9ms # zipf 7\nvary zipf 3 4\n",
@@ -443,43 +471,43 @@ fn the_sliders_lead_from_one_row_to_a_zipf_over_many() {
             session.rewrite(&Edit::Amount("database", "zipf", word));
             assert_eq!(zipf_exponent(&session), Some(exponent));
             while !session.compute(1_000) {}
-            assert_eq!(number(&session, "drift"), 0, "{rows} rows");
-            number(&session, "commits")
+            assert_eq!(metric_value(&session, "drift"), 0, "{rows} rows");
+            metric_value(&session, "commits")
         });
     assert!(commits[0] < commits[1] && commits[1] < commits[2], "{commits:?}");
     assert!(session.text().ends_with("# zipf 7\nvary zipf 3 4\n"));
 }
 
 #[test]
-fn an_anti_dependency_opens_into_a_read_and_a_write() {
+fn anti_dependency_expands_into_its_premises() {
     let text =
         SKEW.replace("t1: read", "t0: write value = 2\nt0: commit\nt1: read").replace("8s", "10s");
-    let fact = played(&text).expect("it runs");
-    assert_eq!(fact.not, ["repeatable-read"]);
-    let link = fact.findings[0].links.iter().find(|link| link.key == "y").expect("an edge");
-    let steps = link.premises().expect("it is derived").map(|it| explain::witnesses(&fact, &it));
+    let db = run_database(&text).expect("it runs");
+    assert_eq!(db.weakest_violated, ["repeatable-read"]);
+    let link = db.findings[0].links.iter().find(|link| link.key == "y").expect("an edge");
+    let steps = link.premises().expect("it is derived").map(|it| explain::witnesses(&db, &it));
     assert_eq!(steps, [Some([(0, Some(2)), (2, Some(2))]), Some([(0, Some(2)), (5, Some(0))])]);
 }
 
 #[test]
-fn a_read_says_which_version_it_took_and_why() {
+fn reads_explain_version_visibility() {
     let steps =
         "t2: write x = 11\nt1: read x\nt2: read x\nt2: commit\nt1: read x\nt1: read x y\nend 8s\n";
-    let told = |level: &str| {
-        let fact =
-            &facts(&run_strict(LABS, &format!("database {level}, x = 10, y = 20\n{steps}")))[0];
-        [1, 2, 4, 5].map(|step| explain::sources(fact, step).join(" | "))
+    let explanations = |level: &str| {
+        let db =
+            &views(&run_strict(LABS, &format!("database {level}, x = 10, y = 20\n{steps}")))[0];
+        [1, 2, 4, 5].map(|step| explain::explain_reads(db, step).join(" | "))
     };
-    let snapshot = told("repeatable-read");
+    let snapshot = explanations("repeatable-read");
     assert_eq!(snapshot[0], "the initial version; t2's 11 is not committed");
     assert_eq!(snapshot[1], "its own write");
     assert_eq!(snapshot[2], "the initial version; t2's 11 is newer than its snapshot");
-    assert_eq!(told("read-committed")[3], "x: t2's version | y: the initial version");
-    assert_eq!(told("like mysql read-uncommitted")[0], "t2's uncommitted version");
+    assert_eq!(explanations("read-committed")[3], "x: t2's version | y: the initial version");
+    assert_eq!(explanations("like mysql read-uncommitted")[0], "t2's uncommitted version");
 }
 
 #[test]
-fn who_misses_an_earlier_commit_is_not_strictly_serializable() {
+fn stale_read_violates_strict_serializability() {
     let holds = |steps: &str| {
         let text = format!(
             "database serializable, x = 10\n{steps}t2: commit\nend 8s\nexpect serializable\nexpect strict-serializable\n"
@@ -496,15 +524,15 @@ fn who_misses_an_earlier_commit_is_not_strictly_serializable() {
     assert_eq!(holds("t2: read x\n").0, Some(false), "one transaction does not test it");
     assert_eq!(holds("t1: write x = 11\nt1: commit\nt2: read x\n").0, Some(true));
     let past = "t1: write x = 11\nt1: commit\nt1: write x = 12\nt1: commit\nt2: begin as of commit 1\nt2: read x\n";
-    let (held, measured) = holds(past);
+    let (verdict, measured) = holds(past);
     assert!(
-        held == Some(false) && measured.contains("-realtime: t2 missed the x of t1"),
+        verdict == Some(false) && measured.contains("-realtime: t2 missed the x of t1"),
         "{measured}"
     );
 }
 
 #[test]
-fn a_later_turn_overtakes_no_commit() {
+fn commits_reach_disk_in_order() {
     // t1's commit unblocks t2, which commits in the same machine step.
     let freed = "t1: write x = 1\nt2: write x = 2\nt2: commit\nat 4s t1: commit\nend 10s\n";
     for rest in [
@@ -519,7 +547,7 @@ fn a_later_turn_overtakes_no_commit() {
 }
 
 #[test]
-fn steps_that_pile_up_behind_a_pause_are_told_in_their_order() {
+fn steps_buffered_during_a_pause_are_reported_in_order() {
     let mut rng = shardlab_base::Rng::derive(15, 31);
     for level in ["serializable", "like locking serializable", "like cockroachdb"].repeat(100) {
         let mut text =
@@ -541,12 +569,12 @@ fn steps_that_pile_up_behind_a_pause_are_told_in_their_order() {
 }
 
 #[test]
-fn a_lost_update_is_drawn_as_a_missed_and_a_replaced_write() {
-    use shardlab_lab_transactions::Dependence::{Outdated, Replaced};
+fn lost_update_has_rw_and_ww_edges() {
+    use shardlab_lab_transactions::DependencyKind::{ReadWrite, WriteWrite};
     let text = "database like postgresql read-committed, x = 10\nend 8s\nt1: read x\nt2: read x\n\
                 t1: write x = 11\nt1: commit\nt2: write x = 12\nt2: commit\n";
-    let edges = explain::dependencies(&facts(&run_strict(LABS, text))[0]);
+    let edges = explain::dependencies(&views(&run_strict(LABS, text))[0]);
     let edges: Vec<_> =
-        edges.iter().map(|(it, is_lit)| (it.from, it.to, it.how, *is_lit)).collect();
-    assert_eq!(edges, [(1, 0, Outdated, true), (0, 1, Replaced, true)]);
+        edges.iter().map(|(it, in_anomaly)| (it.from, it.to, it.kind, *in_anomaly)).collect();
+    assert_eq!(edges, [(1, 0, ReadWrite, true), (0, 1, WriteWrite, true)]);
 }

@@ -4,41 +4,41 @@ use std::rc::Rc;
 
 use shardlab_base::Rng;
 use shardlab_base::hash::mix;
-use shardlab_base::machine::{Embeds, Input, Machine, Turn};
+use shardlab_base::machine::{Context, Embeds, Input, Machine};
 use shardlab_raft::machine::{Reply, Request};
-use shardlab_raft::{Config, Durable, Message, Node, Note, Payload, Timer, What, Write};
+use shardlab_raft::{Config, Durable, EntryData, Message, Node, Payload, RaftEvent, Timer, Write};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Numbers;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
-pub(crate) struct Sum {
+pub(crate) struct Checksum {
     pub(crate) count: u64,
-    pub(crate) fold: u64,
+    pub(crate) digest: u64,
 }
 
 impl Payload for Numbers {
     type Command = u32;
-    type State = Sum;
+    type State = Checksum;
     fn command_bytes(_: &u32) -> u64 {
         4
     }
-    fn state_bytes(state: &Sum) -> u64 {
+    fn state_bytes(state: &Checksum) -> u64 {
         100 + 10 * state.count
     }
-    fn state_digest(state: &Sum) -> u64 {
-        state.fold
+    fn state_digest(state: &Checksum) -> u64 {
+        state.digest
     }
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
     pub(crate) node: Node<Numbers>,
-    pub(crate) sum: Sum,
+    pub(crate) checksum: Checksum,
 }
 
 #[derive(Clone, Debug, PartialEq, Hash)]
-pub(crate) enum Order {
+pub(crate) enum TestCommand {
     Raft(Request<Numbers>),
     Compact,
 }
@@ -46,19 +46,19 @@ pub(crate) enum Order {
 impl Replica {
     fn apply(&mut self) {
         if let Some(snapshot) = self.node.next_installed() {
-            self.sum = snapshot.state;
+            self.checksum = snapshot.state;
         }
         while let Some((_, entry)) = self.node.next_committed() {
-            if let What::Command(number) = entry.what {
-                self.sum.count += 1;
-                self.sum.fold = mix(self.sum.fold ^ u64::from(number));
+            if let EntryData::Command(number) = entry.data {
+                self.checksum.count += 1;
+                self.checksum.digest = mix(self.checksum.digest ^ u64::from(number));
             }
         }
     }
 }
 
 impl Embeds<Node<Numbers>> for Replica {
-    fn lift_note(note: Note<Numbers>) -> Self::Note {
+    fn lift_trace_event(note: RaftEvent<Numbers>) -> Self::TraceEvent {
         note
     }
 
@@ -73,63 +73,63 @@ impl Machine for Replica {
     type Write = Write<Numbers>;
     type Message = Message<Numbers>;
     type Timer = Timer;
-    type Request = Order;
+    type Request = TestCommand;
     type Reply = Reply;
-    type Note = Note<Numbers>;
+    type TraceEvent = RaftEvent<Numbers>;
 
-    fn boot(config: &Rc<Config>, durable: &Self::Durable, turn: &mut Turn<'_, Self>) -> Self {
-        let node = turn.within(|inner| Node::start(config, durable, inner));
-        let mut replica = Self { node, sum: Sum::default() };
+    fn boot(config: &Rc<Config>, durable: &Self::Durable, ctx: &mut Context<'_, Self>) -> Self {
+        let node = ctx.within(|inner| Node::start(config, durable, inner));
+        let mut replica = Self { node, checksum: Checksum::default() };
         replica.apply();
         replica
     }
 
-    fn settle(durable: &mut Self::Durable, write: Self::Write) {
-        write.settle(durable);
+    fn apply_write(durable: &mut Self::Durable, write: Self::Write) {
+        write.apply(durable);
     }
 
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         let mut read = None;
-        turn.within(|turn: &mut Turn<'_, Node<Numbers>>| match input {
-            Input::Message { from, message } => self.node.receive(from, &message, turn),
-            Input::Timer(timer) => self.node.ring(timer, turn),
-            Input::WriteFailed(_) => turn.halt(),
-            Input::Request { request: Order::Compact, .. } => {
-                self.node.compact(self.node.applied(), self.sum, turn);
+        ctx.within(|ctx: &mut Context<'_, Node<Numbers>>| match input {
+            Input::Message { from, message } => self.node.receive(from, &message, ctx),
+            Input::Timer(timer) => self.node.on_timer(timer, ctx),
+            Input::WriteFailed(_) => ctx.halt(),
+            Input::Request { request: TestCommand::Compact, .. } => {
+                self.node.compact(self.node.applied(), self.checksum, ctx);
             }
-            Input::Request { id, request: Order::Raft(request) } => {
-                let done = match request {
+            Input::Request { id, request: TestCommand::Raft(request) } => {
+                let result = match request {
                     Request::Campaign => {
-                        self.node.campaign(turn);
-                        Ok(Reply::Noted)
+                        self.node.campaign(ctx);
+                        Ok(Reply::Accepted)
                     }
                     Request::Propose(commands) => {
-                        self.node.propose(commands, turn).map(Reply::Proposed)
+                        self.node.propose(commands, ctx).map(Reply::Proposed)
                     }
                     Request::Read { lease } => {
                         read = Some(id);
-                        self.node.read(u64::from(id.0), u64::from(id.0), lease, turn);
-                        Ok(Reply::Noted)
+                        self.node.read(u64::from(id.0), u64::from(id.0), lease, ctx);
+                        Ok(Reply::Accepted)
                     }
                     Request::Members(voters, learners) => {
-                        self.node.reconfigure(&voters, &learners, turn).map(|_| Reply::Noted)
+                        self.node.reconfigure(&voters, &learners, ctx).map(|_| Reply::Accepted)
                     }
-                    Request::Transfer(to) => self.node.transfer(to, turn).map(|()| Reply::Noted),
+                    Request::Transfer(to) => self.node.transfer(to, ctx).map(|()| Reply::Accepted),
                 };
                 if read.is_none() {
-                    turn.reply(id, done.unwrap_or_else(Reply::Refused));
+                    ctx.reply(id, result.unwrap_or_else(Reply::Refused));
                 }
             }
         });
         self.apply();
-        while let Some((own, index)) = self.node.next_read() {
+        while let Some((read_id, index)) = self.node.next_read() {
             let reply = index.map_or_else(Reply::Refused, Reply::ReadAt);
-            turn.reply(shardlab_base::machine::RequestId(own as u32), reply);
+            ctx.reply(shardlab_base::machine::RequestId(read_id as u32), reply);
         }
     }
 
-    fn tear(write: Self::Write, rng: &mut Rng) -> Option<Self::Write> {
-        <Node<Numbers> as Machine>::tear(write, rng)
+    fn tear_write(write: Self::Write, rng: &mut Rng) -> Option<Self::Write> {
+        <Node<Numbers> as Machine>::tear_write(write, rng)
     }
 
     fn wiped_disk(_: &Self::Config) -> Self::Durable {

@@ -1,9 +1,10 @@
 //! Erased cluster specifications, built clusters and lab-specific commands.
 
-use super::{Config, Durable, DynEq, Folds, Process, Request, Typed};
+use super::{Config, Durable, DynEq, LabMetrics, Process, Request, Typed};
 use crate::lab::{
-    Bug, BuildContext, Builder, Capabilities, Change, Found, Head, Lab, LabInfo, MapFact,
-    Operation, Past, Setup, Site, Step, Wish,
+    Bug, BuildContext, Builder, Capabilities, ClientOperation, ClusterView, CommandGoal,
+    CommonConfig, ExplanationStep, KeyLocation, Lab, LabInfo, PlacementView, Setup, TopologyChange,
+    TraceView,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -13,7 +14,7 @@ use core::any::Any;
 use core::fmt::Debug;
 use core::ops::DerefMut;
 use dyn_clone::DynClone;
-use shardlab_base::text::{Read, Reader};
+use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_placement::owners::Owners;
 use shardlab_sim::World;
@@ -39,27 +40,37 @@ pub trait DynSpec: DynEq {
     /// Properties that depend on the cluster's options.
     fn capabilities(&self) -> &dyn Capabilities;
     /// Whether the command belongs to this lab.
-    fn understands(&self, command: &Own) -> bool;
+    fn accepts_command(&self, command: &LabCommand) -> bool;
     /// Whether the planted bug belongs to this lab.
-    fn can_have(&self, bug: Bug) -> bool;
-    fn lacks(&self, command: &Own) -> Option<String>;
-    fn lacks_way(&self, mode: &Way) -> Option<String>;
-    fn restores(
+    fn defines_bug(&self, bug: Bug) -> bool;
+    fn unsupported_command(&self, command: &LabCommand) -> Option<String>;
+    fn unsupported_mode(&self, mode: &OperationMode) -> Option<String>;
+    fn restores_initial_state(
         &self,
-        command: &Own,
-        head: &Head,
+        command: &LabCommand,
+        common: &CommonConfig,
         resolve: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool>;
-    fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> Read<()>;
-    fn strained(&self, clocks: (i32, i32), modes: &[Way]) -> Option<String>;
+    fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> ParseResult<()>;
+    fn clock_drift_warning(&self, clocks: (i32, i32), modes: &[OperationMode]) -> Option<String>;
     /// Creates the cluster's empty metrics.
-    fn new_metrics(&self) -> Folds;
-    fn build(&self, context: &mut dyn BuildContext) -> Built;
-    fn change(&self, built: &Built, change: &Change, context: &mut dyn BuildContext);
-    fn client(&self, name: &str, built: &Built, context: &mut dyn BuildContext) -> Option<Config>;
-    fn operate(&self, operation: &Operation) -> Option<Request>;
-    fn story_of(&self, past: Past<'_>, seq: u32) -> Vec<Step>;
-    fn lay(&self, durable: &mut Durable, batch: &Rc<Batch>);
+    fn new_metrics(&self) -> LabMetrics;
+    fn build(&self, context: &mut dyn BuildContext) -> ClusterState;
+    fn apply_change(
+        &self,
+        built: &ClusterState,
+        apply_change: &TopologyChange,
+        context: &mut dyn BuildContext,
+    );
+    fn client_config(
+        &self,
+        name: &str,
+        built: &ClusterState,
+        context: &mut dyn BuildContext,
+    ) -> Option<Config>;
+    fn client_request(&self, operation: &ClientOperation) -> Option<Request>;
+    fn explain_event(&self, history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep>;
+    fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>);
 }
 
 impl<L: Lab> DynSpec for Typed<L, L::Spec> {
@@ -71,159 +82,182 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         &self.0
     }
 
-    fn understands(&self, command: &Own) -> bool {
+    fn accepts_command(&self, command: &LabCommand) -> bool {
         command.get::<L>().is_some()
     }
 
-    fn can_have(&self, bug: Bug) -> bool {
+    fn defines_bug(&self, bug: Bug) -> bool {
         bug.get::<L>().is_some()
     }
 
-    fn lacks(&self, command: &Own) -> Option<String> {
-        self.0.lacks(command.get::<L>()?)
+    fn unsupported_command(&self, command: &LabCommand) -> Option<String> {
+        self.0.unsupported_command(command.get::<L>()?)
     }
 
-    fn lacks_way(&self, mode: &Way) -> Option<String> {
-        self.0.lacks_way(*mode.get::<L>()?)
+    fn unsupported_mode(&self, mode: &OperationMode) -> Option<String> {
+        self.0.unsupported_mode(*mode.get::<L>()?)
     }
 
-    fn restores(
+    fn restores_initial_state(
         &self,
-        command: &Own,
-        head: &Head,
+        command: &LabCommand,
+        common: &CommonConfig,
         resolve: &dyn Fn(&str) -> Vec<String>,
     ) -> Option<bool> {
-        L::Spec::restores(command.get::<L>()?, head, resolve)
+        L::Spec::restores_initial_state(command.get::<L>()?, common, resolve)
     }
 
-    fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> Read<()> {
+    fn check(&self, reader: &mut Reader<'_, '_>, others: &[&Spec]) -> ParseResult<()> {
         self.0.check(reader, others.iter().filter_map(|other| other.get::<L>()))
     }
 
-    fn strained(&self, clocks: (i32, i32), modes: &[Way]) -> Option<String> {
-        self.0.strained(clocks, &mut modes.iter().filter_map(Way::get::<L>).copied())
+    fn clock_drift_warning(&self, clocks: (i32, i32), modes: &[OperationMode]) -> Option<String> {
+        self.0.clock_drift_warning(
+            clocks,
+            &mut modes.iter().filter_map(OperationMode::get::<L>).copied(),
+        )
     }
 
-    fn new_metrics(&self) -> Folds {
-        Folds::new::<L>(L::Counts::default())
+    fn new_metrics(&self) -> LabMetrics {
+        LabMetrics::new::<L>(L::Metrics::default())
     }
 
-    fn build(&self, context: &mut dyn BuildContext) -> Built {
-        Built::new::<L>(self.0.build(&mut Builder::new(context)))
+    fn build(&self, context: &mut dyn BuildContext) -> ClusterState {
+        ClusterState::new::<L>(self.0.build(&mut Builder::new(context)))
     }
 
-    fn change(&self, built: &Built, change: &Change, context: &mut dyn BuildContext) {
+    fn apply_change(
+        &self,
+        built: &ClusterState,
+        change: &TopologyChange,
+        context: &mut dyn BuildContext,
+    ) {
         if let Some(built) = built.get::<L>() {
-            self.0.change(built, change, &mut Builder::new(context));
+            self.0.apply_change(built, change, &mut Builder::new(context));
         }
     }
 
-    fn client(&self, name: &str, built: &Built, context: &mut dyn BuildContext) -> Option<Config> {
-        self.0.client(name, built.get::<L>()?, &Builder::new(context)).map(Config::new::<L>)
+    fn client_config(
+        &self,
+        name: &str,
+        built: &ClusterState,
+        context: &mut dyn BuildContext,
+    ) -> Option<Config> {
+        self.0.client_config(name, built.get::<L>()?, &Builder::new(context)).map(Config::new::<L>)
     }
 
-    fn operate(&self, operation: &Operation) -> Option<Request> {
-        L::Spec::operate(operation).map(Request::new::<L>)
+    fn client_request(&self, operation: &ClientOperation) -> Option<Request> {
+        L::Spec::client_request(operation).map(Request::new::<L>)
     }
 
-    fn story_of(&self, past: Past<'_>, seq: u32) -> Vec<Step> {
-        L::Spec::story_of(past, seq)
+    fn explain_event(&self, history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
+        L::Spec::explain_event(history, seq)
     }
 
-    fn lay(&self, durable: &mut Durable, batch: &Rc<Batch>) {
-        durable.update::<L>(|disk| L::Spec::lay(disk, batch));
+    fn preload(&self, durable: &mut Durable, batch: &Rc<Batch>) {
+        durable.update::<L>(|disk| L::Spec::preload(disk, batch));
     }
 }
 
 handle! {
     /// A cluster's state outside its nodes, such as the initial topology.
-    Built(Box<dyn DynBuilt>) for <L::Spec as Setup>::Built
+    ClusterState(Box<dyn DynClusterState>) for <L::Spec as Setup>::Built
 }
 
 /// Object-safe forms of the `Setup` methods that read a built cluster's state.
-pub trait DynBuilt: Any + Debug + DynClone {
-    fn desk(&self) -> NodeId;
-    fn homes(&self, key: &Key) -> Owners;
-    fn map(&self, world: &World<Process>, nodes: &NodeTable, cluster: usize) -> Option<MapFact>;
-    fn find(
+pub trait DynClusterState: Any + Debug + DynClone {
+    fn coordinator(&self) -> NodeId;
+    fn initial_replicas(&self, key: &Key) -> Owners;
+    fn placement_view(
+        &self,
+        world: &World<Process>,
+        nodes: &NodeTable,
+        cluster: usize,
+    ) -> Option<PlacementView>;
+    fn locate_key(
         &self,
         world: &World<Process>,
         nodes: &NodeTable,
         cluster: usize,
         key: &str,
-    ) -> Option<Found>;
-    fn waits(
+    ) -> Option<KeyLocation>;
+    fn pending_reason(
         &self,
         world: &World<Process>,
         nodes: &NodeTable,
         cluster: usize,
-        wish: &Wish,
+        goal: &CommandGoal,
     ) -> Option<String>;
 }
 
-dyn_clone::clone_trait_object!(DynBuilt);
+dyn_clone::clone_trait_object!(DynClusterState);
 
-impl<L: Lab> DynBuilt for Typed<L, <L::Spec as Setup>::Built> {
-    fn desk(&self) -> NodeId {
-        L::Spec::desk(&self.0)
+impl<L: Lab> DynClusterState for Typed<L, <L::Spec as Setup>::Built> {
+    fn coordinator(&self) -> NodeId {
+        L::Spec::coordinator(&self.0)
     }
 
-    fn homes(&self, key: &Key) -> Owners {
-        L::Spec::homes(&self.0, key)
+    fn initial_replicas(&self, key: &Key) -> Owners {
+        L::Spec::initial_replicas(&self.0, key)
     }
 
-    fn map(&self, world: &World<Process>, nodes: &NodeTable, cluster: usize) -> Option<MapFact> {
-        L::Spec::map(Site::new(world, nodes, cluster), &self.0)
+    fn placement_view(
+        &self,
+        world: &World<Process>,
+        nodes: &NodeTable,
+        cluster: usize,
+    ) -> Option<PlacementView> {
+        L::Spec::placement_view(ClusterView::new(world, nodes, cluster), &self.0)
     }
 
-    fn find(
+    fn locate_key(
         &self,
         world: &World<Process>,
         nodes: &NodeTable,
         cluster: usize,
         key: &str,
-    ) -> Option<Found> {
-        L::Spec::find(Site::new(world, nodes, cluster), &self.0, key)
+    ) -> Option<KeyLocation> {
+        L::Spec::locate_key(ClusterView::new(world, nodes, cluster), &self.0, key)
     }
 
-    fn waits(
+    fn pending_reason(
         &self,
         world: &World<Process>,
         nodes: &NodeTable,
         cluster: usize,
-        wish: &Wish,
+        goal: &CommandGoal,
     ) -> Option<String> {
-        L::Spec::waits(Site::new(world, nodes, cluster), &self.0, wish)
+        L::Spec::pending_reason(ClusterView::new(world, nodes, cluster), &self.0, goal)
     }
 }
 
 handle! {
     /// A per-operation mode of any lab, such as `by lease`.
-    Way(Rc<dyn DynEq>) for <L::Spec as Setup>::Way
+    OperationMode(Rc<dyn DynEq>) for <L::Spec as Setup>::Mode
 }
 
-impl PartialEq for Way {
+impl PartialEq for OperationMode {
     fn eq(&self, other: &Self) -> bool {
         self.0.dyn_eq(&*other.0)
     }
 }
 
-impl Eq for Way {}
+impl Eq for OperationMode {}
 
 handle! {
     /// A lab-specific command, such as `campaign n3`.
-    Own(Box<dyn DynCommand>) for <L::Spec as Setup>::Own
+    LabCommand(Box<dyn DynCommand>) for <L::Spec as Setup>::Command
 }
 
-impl PartialEq for Own {
+impl PartialEq for LabCommand {
     fn eq(&self, other: &Self) -> bool {
         self.0.dyn_eq(&*other.0)
     }
 }
 
-impl Eq for Own {}
+impl Eq for LabCommand {}
 
-impl DerefMut for Own {
+impl DerefMut for LabCommand {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut *self.0
     }
@@ -233,14 +267,14 @@ impl DerefMut for Own {
 pub trait DynCommand: DynEq + DynClone {
     /// The lab that defines the command.
     fn lab(&self) -> &'static LabInfo;
-    fn doer(&self) -> Option<&str>;
-    fn give(&mut self, session: &str);
-    fn things(&self) -> Vec<&str>;
-    fn names(&self) -> (Vec<&str>, bool);
+    fn session(&self) -> Option<&str>;
+    fn set_session(&mut self, session: &str);
+    fn declared_objects(&self) -> Vec<&str>;
+    fn referenced_nodes(&self) -> (Vec<&str>, bool);
     /// Returns `None` for a node of another lab.
-    fn asks(
+    fn command_request(
         &self,
-        built: &mut [Built],
+        built: &mut [ClusterState],
         world: &World<Process>,
         nodes: &NodeTable,
         node: NodeId,
@@ -249,37 +283,37 @@ pub trait DynCommand: DynEq + DynClone {
 
 dyn_clone::clone_trait_object!(DynCommand);
 
-impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Own> {
+impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
     fn lab(&self) -> &'static LabInfo {
         L::INFO
     }
 
-    fn doer(&self) -> Option<&str> {
-        L::Spec::doer(&self.0)
+    fn session(&self) -> Option<&str> {
+        L::Spec::session(&self.0)
     }
 
-    fn give(&mut self, session: &str) {
-        L::Spec::give(&mut self.0, session);
+    fn set_session(&mut self, session: &str) {
+        L::Spec::set_session(&mut self.0, session);
     }
 
-    fn things(&self) -> Vec<&str> {
-        L::Spec::made(&self.0)
+    fn declared_objects(&self) -> Vec<&str> {
+        L::Spec::declared_objects(&self.0)
     }
 
-    fn names(&self) -> (Vec<&str>, bool) {
-        L::Spec::names(&self.0)
+    fn referenced_nodes(&self) -> (Vec<&str>, bool) {
+        L::Spec::referenced_nodes(&self.0)
     }
 
-    fn asks(
+    fn command_request(
         &self,
-        built: &mut [Built],
+        built: &mut [ClusterState],
         world: &World<Process>,
         nodes: &NodeTable,
         node: NodeId,
     ) -> Option<Request> {
-        let site = Site::<L>::new(world, nodes, nodes.get(node)?.cluster);
-        site.config(node)?;
-        let built = Typed::<L, _>::downcast_mut(&mut *built.get_mut(site.party())?.0)?;
-        L::Spec::obey(&self.0, built, site, node).map(Request::new::<L>)
+        let cluster = ClusterView::<L>::new(world, nodes, nodes.get(node)?.cluster);
+        cluster.config(node)?;
+        let built = Typed::<L, _>::downcast_mut(&mut *built.get_mut(cluster.cluster_index())?.0)?;
+        L::Spec::command_request(&self.0, built, cluster, node).map(Request::new::<L>)
     }
 }

@@ -1,17 +1,20 @@
 //! Erased values that appear in a trace: messages, timers, requests and lab events.
 
 use super::{DynEq, Typed};
-use crate::client::{self, Noted};
-use crate::lab::{Alarm, Errand, Forgery, Lab, Lead, Measure, ScriptNote, Setup, Tried, Trigger};
+use crate::client::{self, NodeEvent};
+use crate::lab::{
+    AttemptOutcome, Lab, LeadershipChange, MessageMutation, MessageRole, MetricsCollector,
+    ScriptEvent, Setup, TimerRole, Trigger,
+};
 use alloc::rc::Rc;
 use alloc::string::String;
 use core::any::Any;
 use core::fmt::Debug;
 use core::hash::Hasher;
 use core::ops::Deref;
-use shardlab_base::hash::{Digest, Fold};
-use shardlab_base::told::{Mark, Told};
-use shardlab_base::{Form, NodeId, NodeTable};
+use shardlab_base::description::{EventDescription, TimelineMarker};
+use shardlab_base::hash::{Digest, StableHasher};
+use shardlab_base::{MessageClass, NodeId, NodeTable};
 
 handle! {
     /// A message of any lab. The trace and the network share one allocation.
@@ -28,7 +31,7 @@ impl Message {
 
 impl Digest for Message {
     #[inline]
-    fn digest(&self, state: &mut Fold) {
+    fn digest(&self, state: &mut StableHasher) {
         self.0.write_digest(state);
     }
 }
@@ -36,7 +39,7 @@ impl Digest for Message {
 /// Operations on a [`Message`].
 pub trait DynMessage: Any + Debug {
     /// See [`Digest::digest`].
-    fn write_digest(&self, state: &mut Fold);
+    fn write_digest(&self, state: &mut StableHasher);
     /// Size on the wire.
     fn bytes(&self) -> u64;
     /// Number of entries that the receiver processes one by one.
@@ -46,16 +49,16 @@ pub trait DynMessage: Any + Debug {
     /// Name of the message's type.
     fn kind(&self) -> &'static str;
     /// Glyph that the message is drawn with.
-    fn form(&self) -> Form;
+    fn form(&self) -> MessageClass;
     /// One-line description.
     fn text(&self, nodes: &NodeTable) -> String;
     /// Role in serving client reads.
-    fn errand(&self) -> Errand;
-    fn forged(&self, forgery: &Forgery) -> Option<Message>;
+    fn role(&self) -> MessageRole;
+    fn mutated(&self, mutation: &MessageMutation) -> Option<Message>;
 }
 
 impl<L: Lab> DynMessage for Typed<L, L::Message> {
-    fn write_digest(&self, state: &mut Fold) {
+    fn write_digest(&self, state: &mut StableHasher) {
         self.0.digest(state);
     }
 
@@ -75,20 +78,20 @@ impl<L: Lab> DynMessage for Typed<L, L::Message> {
         (L::FORMAT.message_kind)(&self.0)
     }
 
-    fn form(&self) -> Form {
-        (L::FORMAT.message_form)(&self.0)
+    fn form(&self) -> MessageClass {
+        (L::FORMAT.message_class)(&self.0)
     }
 
     fn text(&self, nodes: &NodeTable) -> String {
         (L::FORMAT.message)(&self.0, nodes)
     }
 
-    fn errand(&self) -> Errand {
-        L::errand(&self.0)
+    fn role(&self) -> MessageRole {
+        L::message_role(&self.0)
     }
 
-    fn forged(&self, forgery: &Forgery) -> Option<Message> {
-        L::Spec::forge(&self.0, forgery).map(Message::new::<L>)
+    fn mutated(&self, mutation: &MessageMutation) -> Option<Message> {
+        L::Spec::mutate_message(&self.0, mutation).map(Message::new::<L>)
     }
 }
 
@@ -102,7 +105,7 @@ pub struct Timer {
 
 impl Timer {
     pub(super) fn new<L: Lab>(timer: L::Timer) -> Self {
-        let mut state = Fold::default();
+        let mut state = StableHasher::default();
         timer.digest(&mut state);
         Self { hash: state.finish(), timer: Rc::new(Typed::<L, _>::new(timer)) }
     }
@@ -131,7 +134,7 @@ impl Eq for Timer {}
 
 impl Digest for Timer {
     #[inline]
-    fn digest(&self, state: &mut Fold) {
+    fn digest(&self, state: &mut StableHasher) {
         self.timer.write_digest(state);
     }
 }
@@ -139,20 +142,20 @@ impl Digest for Timer {
 /// Operations on a [`Timer`].
 pub trait DynTimer: DynEq {
     /// See [`Digest::digest`].
-    fn write_digest(&self, state: &mut Fold);
+    fn write_digest(&self, state: &mut StableHasher);
     /// Role in serving client reads.
-    fn alarm(&self) -> Alarm;
+    fn role(&self) -> TimerRole;
     /// Purpose of the timer.
     fn text(&self) -> &'static str;
 }
 
 impl<L: Lab> DynTimer for Typed<L, L::Timer> {
-    fn write_digest(&self, state: &mut Fold) {
+    fn write_digest(&self, state: &mut StableHasher) {
         self.0.digest(state);
     }
 
-    fn alarm(&self) -> Alarm {
-        L::alarm(self.0)
+    fn role(&self) -> TimerRole {
+        L::timer_role(self.0)
     }
 
     fn text(&self) -> &'static str {
@@ -167,7 +170,7 @@ handle! {
 
 impl Digest for Request {
     #[inline]
-    fn digest(&self, state: &mut Fold) {
+    fn digest(&self, state: &mut StableHasher) {
         self.0.write_digest(state);
     }
 }
@@ -175,13 +178,13 @@ impl Digest for Request {
 /// Operations on a [`Request`].
 pub trait DynRequest: Any + Debug {
     /// See [`Digest::digest`].
-    fn write_digest(&self, state: &mut Fold);
+    fn write_digest(&self, state: &mut StableHasher);
     /// One-line description.
     fn text(&self) -> String;
 }
 
 impl<L: Lab> DynRequest for Typed<L, L::Request> {
-    fn write_digest(&self, state: &mut Fold) {
+    fn write_digest(&self, state: &mut StableHasher) {
         self.0.digest(state);
     }
 
@@ -198,61 +201,61 @@ handle! {
 /// Operations on a `LabEvent`; see their namesakes on `TraceEvent`.
 pub trait DynEvent: Any + Debug {
     /// See [`Digest::digest`].
-    fn write_digest(&self, state: &mut Fold);
-    fn begins_rounds(&self) -> bool;
-    fn lead(&self) -> Option<Lead>;
-    fn tried(&self) -> Option<Tried>;
-    fn told(&self, nodes: &NodeTable) -> Told;
-    fn happening(&self, node: NodeId) -> Option<Trigger>;
-    fn mark(&self) -> Mark;
+    fn write_digest(&self, state: &mut StableHasher);
+    fn starts_periodic_round(&self) -> bool;
+    fn leadership_change(&self) -> Option<LeadershipChange>;
+    fn attempt_outcome(&self) -> Option<AttemptOutcome>;
+    fn describe(&self, nodes: &NodeTable) -> EventDescription;
+    fn trigger(&self, node: NodeId) -> Option<Trigger>;
+    fn mark(&self) -> TimelineMarker;
 }
 
 impl<L: Lab> DynEvent for Typed<L, L::Event> {
-    fn write_digest(&self, state: &mut Fold) {
+    fn write_digest(&self, state: &mut StableHasher) {
         self.0.digest(state);
     }
 
-    fn begins_rounds(&self) -> bool {
-        L::begins_rounds(&self.0)
+    fn starts_periodic_round(&self) -> bool {
+        L::starts_periodic_round(&self.0)
     }
 
-    fn lead(&self) -> Option<Lead> {
-        L::Counts::lead(&self.0)
+    fn leadership_change(&self) -> Option<LeadershipChange> {
+        L::Metrics::leadership_change(&self.0)
     }
 
-    fn tried(&self) -> Option<Tried> {
-        L::Counts::tried(&self.0)
+    fn attempt_outcome(&self) -> Option<AttemptOutcome> {
+        L::Metrics::attempt_outcome(&self.0)
     }
 
-    fn told(&self, nodes: &NodeTable) -> Told {
+    fn describe(&self, nodes: &NodeTable) -> EventDescription {
         (L::FORMAT.event)(&self.0, nodes)
     }
 
-    fn happening(&self, node: NodeId) -> Option<Trigger> {
+    fn trigger(&self, node: NodeId) -> Option<Trigger> {
         (L::FORMAT.trigger)(&self.0, node)
     }
 
-    fn mark(&self) -> Mark {
-        (L::FORMAT.mark)(&self.0)
+    fn mark(&self) -> TimelineMarker {
+        (L::FORMAT.marker)(&self.0)
     }
 }
 
 /// A trace event, by source.
 #[derive(Clone, Debug)]
-pub enum Note {
+pub enum TraceEvent {
     /// Emitted by the shared client.
-    Client(client::Note),
+    Client(client::ClientEvent),
     /// Emitted by a lab's machine.
     Lab(LabEvent),
     /// Emitted by the scenario.
-    Script(ScriptNote),
+    Script(ScriptEvent),
 }
 
-impl Note {
-    pub(super) fn new<L: Lab>(note: Noted<L::Event>) -> Self {
-        match note {
-            Noted::Client(note) => Self::Client(note),
-            Noted::Own(event) => Self::Lab(LabEvent::new::<L>(event)),
+impl TraceEvent {
+    pub(super) fn new<L: Lab>(event: NodeEvent<L::Event>) -> Self {
+        match event {
+            NodeEvent::Client(event) => Self::Client(event),
+            NodeEvent::Lab(event) => Self::Lab(LabEvent::new::<L>(event)),
         }
     }
 
@@ -269,59 +272,59 @@ impl Note {
 
     /// Whether messages sent in the same step are periodic, and so not caused by a read.
     #[must_use]
-    pub fn begins_rounds(&self) -> bool {
-        self.lab_event().is_some_and(|event| event.begins_rounds())
+    pub fn starts_periodic_round(&self) -> bool {
+        self.lab_event().is_some_and(|event| event.starts_periodic_round())
     }
 
     /// The leadership change that the event reports.
     #[must_use]
-    pub fn lead(&self) -> Option<Lead> {
-        self.lab_event()?.lead()
+    pub fn leadership_change(&self) -> Option<LeadershipChange> {
+        self.lab_event()?.leadership_change()
     }
 
     /// The outcome of an attempt by one of the lab's own clients.
     #[must_use]
-    pub fn tried(&self) -> Option<Tried> {
-        self.lab_event()?.tried()
+    pub fn attempt_outcome(&self) -> Option<AttemptOutcome> {
+        self.lab_event()?.attempt_outcome()
     }
 
     /// Description for the event log.
     #[must_use]
-    pub fn told(&self, nodes: &NodeTable) -> Told {
+    pub fn describe(&self, nodes: &NodeTable) -> EventDescription {
         match self {
-            Self::Client(note) => client::tell::note(note),
-            Self::Lab(event) => event.told(nodes),
-            Self::Script(note) => note.told(),
+            Self::Client(event) => client::display::describe_event(event),
+            Self::Lab(event) => event.describe(nodes),
+            Self::Script(event) => event.describe(),
         }
     }
 
     /// The `when` trigger that the event fires, given the node that emitted it.
     #[must_use]
-    pub fn happening(&self, node: NodeId) -> Option<Trigger> {
+    pub fn trigger(&self, node: NodeId) -> Option<Trigger> {
         match self {
-            Self::Client(note) => client::tell::happening(note, node),
-            Self::Lab(event) => event.happening(node),
+            Self::Client(event) => client::display::trigger(event, node),
+            Self::Lab(event) => event.trigger(node),
             Self::Script(_) => None,
         }
     }
 
     /// Timeline marker.
     #[must_use]
-    pub fn mark(&self) -> Mark {
+    pub fn mark(&self) -> TimelineMarker {
         match self {
-            Self::Client(_) => Mark::Quiet,
+            Self::Client(_) => TimelineMarker::Hidden,
             Self::Lab(event) => event.mark(),
-            Self::Script(note) => note.mark(),
+            Self::Script(event) => event.mark(),
         }
     }
 }
 
-impl Digest for Note {
-    fn digest(&self, state: &mut Fold) {
+impl Digest for TraceEvent {
+    fn digest(&self, state: &mut StableHasher) {
         match self {
-            Self::Client(note) => note.digest(state),
+            Self::Client(event) => event.digest(state),
             Self::Lab(event) => event.write_digest(state),
-            Self::Script(note) => note.digest(state),
+            Self::Script(event) => event.digest(state),
         }
     }
 }

@@ -1,11 +1,12 @@
 //! Erased invariants and the monitors that check them.
 
-use super::{Folds, Note, Process, Typed};
-use crate::client::law::Law as ClientLaw;
+use super::{LabMetrics, Process, TraceEvent, Typed};
+use crate::client::invariants::ClientInvariant;
 use crate::lab::{
-    Invariant, Known, Lab, Moment, Monitor, Observed, Party, Seen, Setup, Site, Watched,
+    CheckInput, ClusterView, ErasedCheckInput, EventMeta, Invariant, Lab, Monitor, MonitorResult,
+    Observation, Observed, Setup,
 };
-use crate::metric::Common;
+use crate::metric::CommonMetrics;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -15,23 +16,26 @@ use core::fmt::Debug;
 use core::ops::DerefMut;
 use dyn_clone::DynClone;
 use shardlab_base::{NodeId, NodeTable};
-use shardlab_sim::{Event, Kind, World};
+use shardlab_sim::{Event, SimEventKind, World};
 
 handle! {
     /// The invariant checker state of one cluster.
-    Laws(Box<dyn DynMonitor>) for L::Laws
+    ClusterMonitor(Box<dyn DynMonitor>) for L::Monitor
 }
 
-impl Laws {
+impl ClusterMonitor {
     /// Whether monitors observe this kind of event.
     #[inline]
     #[must_use]
-    pub fn sees(event: &Event<Process>) -> bool {
-        matches!(event.kind, Kind::Noted(_) | Kind::Landed { .. } | Kind::Fault(_))
+    pub fn observes(event: &Event<Process>) -> bool {
+        matches!(
+            event.kind,
+            SimEventKind::Traced(_) | SimEventKind::WriteCompleted { .. } | SimEventKind::Fault(_)
+        )
     }
 }
 
-impl DerefMut for Laws {
+impl DerefMut for ClusterMonitor {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut *self.0
     }
@@ -40,133 +44,134 @@ impl DerefMut for Laws {
 /// Object-safe form of `Monitor`.
 pub trait DynMonitor: Any + Debug + DynClone {
     /// Processes an event of the given cluster. Network faults only update the metrics.
-    fn read(
+    fn observe(
         &mut self,
         event: &Event<Process>,
         world: &World<Process>,
         nodes: &NodeTable,
         cluster: usize,
-        common: &mut Common,
-        folds: &mut Folds,
-    ) -> Watched;
+        common: &mut CommonMetrics,
+        lab_metrics: &mut LabMetrics,
+    ) -> MonitorResult;
 }
 
 dyn_clone::clone_trait_object!(DynMonitor);
 
-impl<L: Lab> DynMonitor for Typed<L, L::Laws> {
-    fn read(
+impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
+    fn observe(
         &mut self,
         event: &Event<Process>,
         world: &World<Process>,
         nodes: &NodeTable,
         cluster: usize,
-        common: &mut Common,
-        folds: &mut Folds,
-    ) -> Watched {
-        let (Some(seen), Some(counts)) = (observation::<L>(event), folds.get_mut::<L>()) else {
-            return Watched::default();
+        common: &mut CommonMetrics,
+        lab_metrics: &mut LabMetrics,
+    ) -> MonitorResult {
+        let (Some(observed), Some(metrics)) = (observation::<L>(event), lab_metrics.get_mut::<L>())
+        else {
+            return MonitorResult::default();
         };
-        let site = Site::<L>::new(world, nodes, cluster);
-        if let Seen::Fault(fault) = seen {
-            L::Spec::harmed(counts, &site, event.node, fault);
+        let view = ClusterView::<L>::new(world, nodes, cluster);
+        if let Observation::Fault(fault) = observed {
+            L::Spec::record_fault(metrics, &view, event.node, fault);
         }
         if event.node == NodeId::WORLD {
-            return Watched { broken: false, counted: true };
+            return MonitorResult { violated: false, metrics_changed: true };
         }
-        let watched = self.0.read(Moment::of(event), seen, &site, common);
-        if let Seen::Own(_) | Seen::Fault(_) = seen {
-            L::Spec::survey(counts, &self.0, &site);
+        let result = self.0.observe(EventMeta::of(event), observed, &view, common);
+        if let Observation::Lab(_) | Observation::Fault(_) = observed {
+            L::Spec::sync_metrics(metrics, &self.0, &view);
         }
-        watched
+        result
     }
 }
 
-fn observation<L: Lab>(event: &Event<Process>) -> Option<Seen<'_, L::Event>> {
+fn observation<L: Lab>(event: &Event<Process>) -> Option<Observation<'_, L::Event>> {
     match &event.kind {
-        Kind::Noted(Note::Client(note)) => Some(Seen::Client(note)),
-        Kind::Noted(note) => note.get::<L>().map(Seen::Own),
-        Kind::Landed { .. } => Some(Seen::Landed),
-        Kind::Fault(fault) => Some(Seen::Fault(*fault)),
+        SimEventKind::Traced(TraceEvent::Client(note)) => Some(Observation::Client(note)),
+        SimEventKind::Traced(note) => note.get::<L>().map(Observation::Lab),
+        SimEventKind::WriteCompleted { .. } => Some(Observation::WriteCompleted),
+        SimEventKind::Fault(fault) => Some(Observation::Fault(*fault)),
         _ => None,
     }
 }
 
 handle! {
     /// An invariant of any lab, or of the shared client.
-    Law(Rc<dyn DynInvariant>) for L::Law
+    InvariantRef(Rc<dyn DynInvariant>) for L::Invariant
 }
 
-impl Law {
-    pub(crate) fn client(law: ClientLaw) -> Self {
-        Self(Rc::new(law))
+impl InvariantRef {
+    pub(crate) fn client(invariant: ClientInvariant) -> Self {
+        Self(Rc::new(invariant))
     }
 }
 
 /// Object-safe form of `Invariant`.
 pub trait DynInvariant: Any + Debug {
-    fn is_at_end(&self) -> bool;
+    fn is_checked_at_end(&self) -> bool;
     /// Whether the invariant is vacuous without client operations.
-    fn is_about_operations(&self) -> bool;
+    fn requires_operations(&self) -> bool;
     /// See [`Invariant::holds`]. Always true for a cluster of another lab.
-    fn holds(&self, cluster: &Party<'_>) -> bool;
-    fn idle(&self, cluster: &Party<'_>) -> Option<&'static str>;
-    fn measured(&self, clusters: &[Party<'_>], nodes: &NodeTable) -> String;
-    fn evidence(&self, clusters: &[Party<'_>]) -> Vec<u32>;
+    fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool;
+    fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
+    fn describe(&self, clusters: &[ErasedCheckInput<'_>], nodes: &NodeTable) -> String;
+    fn evidence(&self, clusters: &[ErasedCheckInput<'_>]) -> Vec<u32>;
 }
 
-impl<L: Lab> DynInvariant for Typed<L, L::Law> {
-    fn is_at_end(&self) -> bool {
-        self.0.is_at_end()
+impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
+    fn is_checked_at_end(&self) -> bool {
+        self.0.is_checked_at_end()
     }
 
-    fn is_about_operations(&self) -> bool {
+    fn requires_operations(&self) -> bool {
         false
     }
 
-    fn holds(&self, cluster: &Party<'_>) -> bool {
+    fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         observed::<L>(cluster).is_none_or(|cluster| self.0.holds(cluster))
     }
 
-    fn idle(&self, cluster: &Party<'_>) -> Option<&'static str> {
-        self.0.idle(observed::<L>(cluster)?)
+    fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
+        self.0.vacuous_reason(observed::<L>(cluster)?)
     }
 
-    fn measured(&self, clusters: &[Party<'_>], nodes: &NodeTable) -> String {
-        self.0.measured(&Vec::from_iter(clusters.iter().filter_map(observed::<L>)), nodes)
+    fn describe(&self, clusters: &[ErasedCheckInput<'_>], nodes: &NodeTable) -> String {
+        self.0.describe(&Vec::from_iter(clusters.iter().filter_map(observed::<L>)), nodes)
     }
 
-    fn evidence(&self, clusters: &[Party<'_>]) -> Vec<u32> {
+    fn evidence(&self, clusters: &[ErasedCheckInput<'_>]) -> Vec<u32> {
         self.0.evidence(&Vec::from_iter(clusters.iter().filter_map(observed::<L>)))
     }
 }
 
-fn observed<'a, L: Lab>(cluster: &Party<'a>) -> Option<Observed<'a, L>> {
-    let (laws, measures) = (cluster.laws.get::<L>()?, cluster.measures.tenants.get::<L>()?);
-    Some(Known { laws, measures, now: cluster.now })
+fn observed<'a, L: Lab>(cluster: &ErasedCheckInput<'a>) -> Option<Observed<'a, L>> {
+    let (monitor, metrics) = (cluster.monitor.get::<L>()?, cluster.metrics.lab.get::<L>()?);
+    Some(CheckInput { monitor, metrics, now: cluster.now })
 }
 
-impl DynInvariant for ClientLaw {
-    fn is_at_end(&self) -> bool {
-        Self::is_at_end(*self)
+impl DynInvariant for ClientInvariant {
+    fn is_checked_at_end(&self) -> bool {
+        Self::is_checked_at_end(*self)
     }
 
-    fn is_about_operations(&self) -> bool {
-        Self::is_about_operations(*self)
+    fn requires_operations(&self) -> bool {
+        Self::requires_operations(*self)
     }
 
-    fn holds(&self, cluster: &Party<'_>) -> bool {
+    fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         Self::holds(*self, &cluster.client())
     }
 
-    fn idle(&self, cluster: &Party<'_>) -> Option<&'static str> {
-        Self::idle(*self, &cluster.client())
+    fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
+        Self::vacuous_reason(*self, &cluster.client())
     }
 
-    fn measured(&self, clusters: &[Party<'_>], _: &NodeTable) -> String {
-        Self::measured(*self, &Vec::from_iter(clusters.iter().map(Party::client)))
+    fn describe(&self, clusters: &[ErasedCheckInput<'_>], _: &NodeTable) -> String {
+        Self::describe(*self, &Vec::from_iter(clusters.iter().map(ErasedCheckInput::client)))
     }
 
-    fn evidence(&self, clusters: &[Party<'_>]) -> Vec<u32> {
-        Self::evidence(*self, &Vec::from_iter(clusters.iter().map(Party::client)))
+    fn evidence(&self, clusters: &[ErasedCheckInput<'_>]) -> Vec<u32> {
+        Self::evidence(*self, &Vec::from_iter(clusters.iter().map(ErasedCheckInput::client)))
     }
 }

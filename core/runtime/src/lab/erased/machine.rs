@@ -1,8 +1,8 @@
 //! The erased state machine that the simulator runs, with its configuration and disk.
 
-use super::{Laws, Message, Note, Request, Timer, Typed};
+use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
-use crate::lab::{Field, Lab, Order, Setup};
+use crate::lab::{AdminCommand, Field, Lab, Setup};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -11,7 +11,7 @@ use core::any::Any;
 use core::fmt::Debug;
 use core::ops::DerefMut;
 use dyn_clone::DynClone;
-use shardlab_base::machine::{Effect, Input, Machine, Turn};
+use shardlab_base::machine::{Context, Effect, Input, Machine};
 use shardlab_base::{NodeTable, Rng};
 use shardlab_storage::Item;
 
@@ -34,22 +34,22 @@ impl Machine for Process {
     type Timer = Timer;
     type Request = Request;
     type Reply = Reply;
-    type Note = Note;
+    type TraceEvent = TraceEvent;
 
-    fn boot(config: &Config, durable: &Durable, turn: &mut Turn<'_, Self>) -> Self {
-        config.boot(durable, turn)
+    fn boot(config: &Config, durable: &Durable, ctx: &mut Context<'_, Self>) -> Self {
+        config.boot(durable, ctx)
     }
 
-    fn settle(durable: &mut Durable, write: Write) {
+    fn apply_write(durable: &mut Durable, write: Write) {
         write.0.apply(durable);
     }
 
     #[inline]
-    fn step(&mut self, input: Input<Self>, turn: &mut Turn<'_, Self>) {
-        self.0.handle(input, turn);
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
+        self.0.handle(input, ctx);
     }
 
-    fn tear(write: Write, rng: &mut Rng) -> Option<Write> {
+    fn tear_write(write: Write, rng: &mut Rng) -> Option<Write> {
         write.0.tear(rng)
     }
 
@@ -85,8 +85,8 @@ impl Machine for Process {
         write.0.bytes()
     }
 
-    fn write_places(write: &Write) -> u32 {
-        write.0.places()
+    fn write_seeks(write: &Write) -> u32 {
+        write.0.locations()
     }
 }
 
@@ -94,13 +94,17 @@ impl Machine for Process {
 fn erase_effect<L: Lab>(effect: Effect<L>) -> Effect<Process> {
     match effect {
         Effect::Send { to, message } => Effect::Send { to, message: Message::new::<L>(message) },
-        Effect::Arm { timer, after } => Effect::Arm { timer: Timer::new::<L>(timer), after },
-        Effect::Disarm(timer) => Effect::Disarm(Timer::new::<L>(timer)),
-        Effect::Fetch { timer, bytes } => Effect::Fetch { timer: Timer::new::<L>(timer), bytes },
-        Effect::Save(write) => Effect::Save(Write::new::<L>(write)),
+        Effect::SetTimer { timer, after } => {
+            Effect::SetTimer { timer: Timer::new::<L>(timer), after }
+        }
+        Effect::CancelTimer(timer) => Effect::CancelTimer(Timer::new::<L>(timer)),
+        Effect::ReadDisk { timer, bytes } => {
+            Effect::ReadDisk { timer: Timer::new::<L>(timer), bytes }
+        }
+        Effect::Persist(write) => Effect::Persist(Write::new::<L>(write)),
         Effect::Fence => Effect::Fence,
         Effect::Reply { id, reply } => Effect::Reply { id, reply },
-        Effect::Note(note) => Effect::Note(Note::new::<L>(note)),
+        Effect::Trace(note) => Effect::Trace(TraceEvent::new::<L>(note)),
         Effect::Halt => Effect::Halt,
     }
 }
@@ -122,52 +126,52 @@ fn downcast_input<L: Lab>(input: Input<Process>) -> Option<Input<L>> {
 /// Operations on a `Process`. Undocumented methods forward to their namesakes in `Setup`.
 pub trait DynProcess: Any + Debug + DynClone {
     /// Steps the machine. Inputs that belong to another lab are ignored.
-    fn handle(&mut self, input: Input<Process>, turn: &mut Turn<'_, Process>);
+    fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>);
     /// Node state for the inspector.
-    fn rows(&self, nodes: &NodeTable) -> Vec<Field>;
-    fn prepare(&mut self, request: &Request, work: &mut u64) -> bool;
-    fn preparing(&self) -> Option<(usize, usize)>;
-    fn leads(&self) -> Option<u32>;
-    fn leads_group(&self, name: &str) -> Option<u32>;
-    fn in_line(&self) -> u64;
-    fn signs(&self) -> Vec<String>;
+    fn state_fields(&self, nodes: &NodeTable) -> Vec<Field>;
+    fn prepare(&mut self, request: &Request, budget: &mut u64) -> bool;
+    fn prepare_progress(&self) -> Option<(usize, usize)>;
+    fn leader_term(&self) -> Option<u32>;
+    fn group_leader_term(&self, name: &str) -> Option<u32>;
+    fn queued_count(&self) -> u64;
+    fn badges(&self) -> Vec<String>;
 }
 
 dyn_clone::clone_trait_object!(DynProcess);
 
 impl<L: Lab> DynProcess for Typed<L, L> {
-    fn handle(&mut self, input: Input<Process>, turn: &mut Turn<'_, Process>) {
+    fn handle(&mut self, input: Input<Process>, ctx: &mut Context<'_, Process>) {
         if let Some(input) = downcast_input(input) {
-            turn.mapped(erase_effect::<L>, |turn| self.0.step(input, turn));
+            ctx.mapped(erase_effect::<L>, |ctx| self.0.step(input, ctx));
         }
     }
 
-    fn rows(&self, nodes: &NodeTable) -> Vec<Field> {
+    fn state_fields(&self, nodes: &NodeTable) -> Vec<Field> {
         (L::FORMAT.state)(&self.0, nodes)
     }
 
-    fn prepare(&mut self, request: &Request, work: &mut u64) -> bool {
-        request.get::<L>().is_none_or(|request| L::Spec::prepare(&mut self.0, request, work))
+    fn prepare(&mut self, request: &Request, budget: &mut u64) -> bool {
+        request.get::<L>().is_none_or(|request| L::Spec::prepare(&mut self.0, request, budget))
     }
 
-    fn preparing(&self) -> Option<(usize, usize)> {
-        L::Spec::preparing(&self.0)
+    fn prepare_progress(&self) -> Option<(usize, usize)> {
+        L::Spec::prepare_progress(&self.0)
     }
 
-    fn leads(&self) -> Option<u32> {
-        L::Spec::leads(&self.0)
+    fn leader_term(&self) -> Option<u32> {
+        L::Spec::leader_term(&self.0)
     }
 
-    fn leads_group(&self, name: &str) -> Option<u32> {
-        L::Spec::leads_group(&self.0, name)
+    fn group_leader_term(&self, name: &str) -> Option<u32> {
+        L::Spec::group_leader_term(&self.0, name)
     }
 
-    fn in_line(&self) -> u64 {
-        L::Spec::in_line(&self.0)
+    fn queued_count(&self) -> u64 {
+        L::Spec::queued_count(&self.0)
     }
 
-    fn signs(&self) -> Vec<String> {
-        L::Spec::signs(&self.0)
+    fn badges(&self) -> Vec<String> {
+        L::Spec::badges(&self.0)
     }
 }
 
@@ -178,21 +182,21 @@ handle! {
 
 /// Operations on a `Config`. Undocumented methods forward to `Machine` or `Setup`.
 pub trait DynConfig: Any + Debug {
-    fn boot(&self, durable: &Durable, turn: &mut Turn<'_, Process>) -> Process;
+    fn boot(&self, durable: &Durable, ctx: &mut Context<'_, Process>) -> Process;
     fn new_disk(&self) -> Durable;
     fn wiped_disk(&self) -> Durable;
     /// Creates the invariant checker for the node's cluster.
-    fn new_monitor(&self) -> Laws;
+    fn new_monitor(&self) -> ClusterMonitor;
     /// Summary of the node's disk.
     fn describe_disk(&self, durable: &Durable) -> Option<String>;
     fn preloaded(&self) -> Option<Vec<Item>>;
-    fn asked(&self, order: &Order) -> Option<Request>;
+    fn admin_request(&self, command: &AdminCommand) -> Option<Request>;
 }
 
 impl<L: Lab> DynConfig for Typed<L, L::Config> {
-    fn boot(&self, durable: &Durable, turn: &mut Turn<'_, Process>) -> Process {
+    fn boot(&self, durable: &Durable, ctx: &mut Context<'_, Process>) -> Process {
         let durable = durable.get::<L>().expect("a disk is created from its node's configuration");
-        Process::new(turn.mapped(erase_effect::<L>, |turn| L::boot(&self.0, durable, turn)))
+        Process::new(ctx.mapped(erase_effect::<L>, |ctx| L::boot(&self.0, durable, ctx)))
     }
 
     fn new_disk(&self) -> Durable {
@@ -203,8 +207,8 @@ impl<L: Lab> DynConfig for Typed<L, L::Config> {
         Durable::new::<L>(L::wiped_disk(&self.0))
     }
 
-    fn new_monitor(&self) -> Laws {
-        Laws::new::<L>(L::Laws::default())
+    fn new_monitor(&self) -> ClusterMonitor {
+        ClusterMonitor::new::<L>(L::Monitor::default())
     }
 
     fn describe_disk(&self, durable: &Durable) -> Option<String> {
@@ -215,8 +219,8 @@ impl<L: Lab> DynConfig for Typed<L, L::Config> {
         L::Spec::preloaded(&self.0)
     }
 
-    fn asked(&self, order: &Order) -> Option<Request> {
-        L::Spec::order(order).map(Request::new::<L>)
+    fn admin_request(&self, command: &AdminCommand) -> Option<Request> {
+        L::Spec::admin_request(command).map(Request::new::<L>)
     }
 }
 
@@ -274,25 +278,25 @@ trait DynWrite: Debug + DynClone {
     fn apply(self: Box<Self>, durable: &mut Durable);
     fn tear(self: Box<Self>, rng: &mut Rng) -> Option<Write>;
     fn bytes(&self) -> u64;
-    fn places(&self) -> u32;
+    fn locations(&self) -> u32;
 }
 
 dyn_clone::clone_trait_object!(DynWrite);
 
 impl<L: Lab> DynWrite for Typed<L, L::Write> {
     fn apply(self: Box<Self>, durable: &mut Durable) {
-        durable.update::<L>(|disk| L::settle(disk, self.0));
+        durable.update::<L>(|disk| L::apply_write(disk, self.0));
     }
 
     fn tear(self: Box<Self>, rng: &mut Rng) -> Option<Write> {
-        L::tear(self.0, rng).map(Write::new::<L>)
+        L::tear_write(self.0, rng).map(Write::new::<L>)
     }
 
     fn bytes(&self) -> u64 {
         L::write_bytes(&self.0)
     }
 
-    fn places(&self) -> u32 {
-        L::write_places(&self.0)
+    fn locations(&self) -> u32 {
+        L::write_seeks(&self.0)
     }
 }

@@ -1,9 +1,9 @@
 //! Erased lab-specific metrics.
 
-use super::{Message, Note, Typed};
-use crate::client::measure::Ended;
-use crate::lab::{Alert, Lab, Measure, Setup};
-use crate::metric::Common;
+use super::{Message, TraceEvent, Typed};
+use crate::client::metrics::CompletedOp;
+use crate::lab::{Alert, Lab, MetricsCollector, Setup};
+use crate::metric::CommonMetrics;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::any::Any;
@@ -11,20 +11,20 @@ use core::fmt::Debug;
 use core::ops::DerefMut;
 use dyn_clone::DynClone;
 use shardlab_base::number::Number;
-use shardlab_base::{NodeId, Span, Time};
+use shardlab_base::{Duration, NodeId, Time};
 
 handle! {
     /// The lab-specific metrics of one cluster.
-    Folds(Box<dyn DynMetrics>) for L::Counts
+    LabMetrics(Box<dyn DynMetrics>) for L::Metrics
 }
 
-impl Folds {
-    pub(super) fn get_mut<L: Lab>(&mut self) -> Option<&mut L::Counts> {
+impl LabMetrics {
+    pub(super) fn get_mut<L: Lab>(&mut self) -> Option<&mut L::Metrics> {
         Typed::<L, _>::downcast_mut(&mut *self.0)
     }
 }
 
-impl DerefMut for Folds {
+impl DerefMut for LabMetrics {
     fn deref_mut(&mut self) -> &mut Self::Target {
         &mut *self.0
     }
@@ -32,32 +32,46 @@ impl DerefMut for Folds {
 
 /// Object-safe form of `MetricsCollector` and `Setup::record_processing`.
 pub trait DynMetrics: Any + Debug + DynClone {
-    fn fold(&mut self, node: NodeId, at: Time, seq: u32, note: &Note, common: &mut Common);
-    fn ended(&mut self, ended: &Ended, at: Time);
-    fn worked(&mut self, message: &Message, took: Span, at: Time);
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        trace_event: &TraceEvent,
+        common: &mut CommonMetrics,
+    );
+    fn record_completion(&mut self, record_completion: &CompletedOp, at: Time);
+    fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time);
     fn alerts(&self, now: Time) -> Vec<Alert>;
-    fn of_node(&self, word: &str, node: NodeId) -> Option<Number>;
-    fn of_name(&self, word: &str, name: &str) -> Option<Number>;
-    fn nothing(&self, word: &str) -> Option<&'static str>;
-    fn evidence(&self, word: &str, common: &Common) -> Option<u32>;
+    fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number>;
+    fn object_metric(&self, metric: &str, name: &str) -> Option<Number>;
+    fn vacuous_reason(&self, metric: &str) -> Option<&'static str>;
+    fn evidence(&self, metric: &str, common: &CommonMetrics) -> Option<u32>;
 }
 
 dyn_clone::clone_trait_object!(DynMetrics);
 
-impl<L: Lab> DynMetrics for Typed<L, L::Counts> {
-    fn fold(&mut self, node: NodeId, at: Time, seq: u32, note: &Note, common: &mut Common) {
-        if let Some(event) = note.get::<L>() {
-            self.0.fold(node, at, seq, event, common);
+impl<L: Lab> DynMetrics for Typed<L, L::Metrics> {
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        trace_event: &TraceEvent,
+        common: &mut CommonMetrics,
+    ) {
+        if let Some(event) = trace_event.get::<L>() {
+            self.0.record_event(node, at, seq, event, common);
         }
     }
 
-    fn ended(&mut self, ended: &Ended, at: Time) {
-        self.0.ended(ended, at);
+    fn record_completion(&mut self, ended: &CompletedOp, at: Time) {
+        self.0.record_completion(ended, at);
     }
 
-    fn worked(&mut self, message: &Message, took: Span, at: Time) {
+    fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time) {
         if let Some(message) = message.get::<L>() {
-            L::Spec::worked(&mut self.0, message, took, at);
+            L::Spec::record_processing(&mut self.0, message, elapsed, at);
         }
     }
 
@@ -65,19 +79,19 @@ impl<L: Lab> DynMetrics for Typed<L, L::Counts> {
         self.0.alerts(now)
     }
 
-    fn of_node(&self, word: &str, node: NodeId) -> Option<Number> {
-        self.0.of_node(word, node)
+    fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number> {
+        self.0.node_metric(metric, node)
     }
 
-    fn of_name(&self, word: &str, name: &str) -> Option<Number> {
-        self.0.of_name(word, name)
+    fn object_metric(&self, metric: &str, name: &str) -> Option<Number> {
+        self.0.object_metric(metric, name)
     }
 
-    fn nothing(&self, word: &str) -> Option<&'static str> {
-        self.0.nothing(word)
+    fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
+        self.0.vacuous_reason(metric)
     }
 
-    fn evidence(&self, word: &str, common: &Common) -> Option<u32> {
-        self.0.evidence(word, common)
+    fn evidence(&self, metric: &str, common: &CommonMetrics) -> Option<u32> {
+        self.0.evidence(metric, common)
     }
 }

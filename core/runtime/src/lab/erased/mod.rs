@@ -49,13 +49,15 @@ mod invariant;
 mod machine;
 mod metrics;
 
-pub use cluster::{Built, DynBuilt, DynCommand, DynSpec, Own, Spec, Way};
-pub use event::{
-    DynEvent, DynMessage, DynRequest, DynTimer, LabEvent, Message, Note, Request, Timer,
+pub use cluster::{
+    ClusterState, DynClusterState, DynCommand, DynSpec, LabCommand, OperationMode, Spec,
 };
-pub use invariant::{DynInvariant, DynMonitor, Law, Laws};
+pub use event::{
+    DynEvent, DynMessage, DynRequest, DynTimer, LabEvent, Message, Request, Timer, TraceEvent,
+};
+pub use invariant::{ClusterMonitor, DynInvariant, DynMonitor, InvariantRef};
 pub use machine::{Config, Durable, DynConfig, DynProcess, Process, Write};
-pub use metrics::{DynMetrics, Folds};
+pub use metrics::{DynMetrics, LabMetrics};
 
 /// A value tagged with its lab, because two labs may use the same type.
 #[derive(Clone)]

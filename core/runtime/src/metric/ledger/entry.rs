@@ -5,48 +5,48 @@ use shardlab_storage::{Item, Key, Keyed, Version};
 use smallvec::SmallVec;
 
 #[derive(Clone, Debug)]
-pub(super) struct Entry {
+pub(super) struct LedgerEntry {
     pub(super) key: Key,
     pub(super) acknowledged: Version,
-    pub(super) gone: bool,
+    pub(super) is_tombstone: bool,
     /// The latest start time among the key's acknowledged writes.
-    pub(super) began: Time,
+    pub(super) last_write_start: Time,
     /// One-based epoch of the last rebalance that moved the key; zero if none has.
-    pub(super) moved: u32,
-    pub(super) copies: SmallVec<[Held; 3]>,
+    pub(super) moved_in_epoch: u32,
+    pub(super) replicas: SmallVec<[KeyReplica; 3]>,
 }
 
 /// The newest version of a key on one node.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Held {
+pub(super) struct KeyReplica {
     pub(super) version: Version,
     pub(super) node: NodeId,
     pub(super) bytes: u32,
 }
 
-impl Held {
+impl KeyReplica {
     pub(super) fn new(node: NodeId, item: &Item) -> Self {
         let bytes = item.bytes().min(u64::from(u32::MAX)) as u32;
         Self { version: item.version, node, bytes }
     }
 }
 
-impl Entry {
+impl LedgerEntry {
     /// Whether the key has an acknowledged version that is not a tombstone.
-    pub(super) fn counts(&self) -> bool {
-        self.acknowledged > Version(0) && !self.gone
+    pub(super) fn is_live(&self) -> bool {
+        self.acknowledged > Version(0) && !self.is_tombstone
     }
 }
 
-impl Keyed for Entry {
+impl Keyed for LedgerEntry {
     fn key(&self) -> &Key {
         &self.key
     }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Stand {
-    pub(super) counts: bool,
+pub(super) struct KeyStatus {
+    pub(super) is_live: bool,
     pub(super) lost: bool,
     pub(super) unavailable: bool,
 }

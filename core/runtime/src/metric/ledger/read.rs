@@ -1,13 +1,13 @@
 //! Queries on the replica ledger.
 
-use super::entry::Entry;
-use super::{Holding, Ledger, Newest, Passage};
+use super::entry::LedgerEntry;
+use super::{LatestAck, NodeUsage, ReplicaLedger, TransferStats};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_storage::{Key, Version};
 
-impl Ledger {
+impl ReplicaLedger {
     /// Whether any write was ever acknowledged, even if since deleted or lost.
     #[must_use]
     pub fn has_acknowledged(&self) -> bool {
@@ -15,10 +15,10 @@ impl Ledger {
     }
 
     #[must_use]
-    pub fn newest(&self, key: &Key) -> Option<Newest> {
+    pub fn latest_ack(&self, key: &Key) -> Option<LatestAck> {
         let entry = self.entries.get(key)?;
-        let Entry { acknowledged: version, gone, began, .. } = *entry;
-        (version > Version(0)).then_some(Newest { version, gone, began })
+        let LedgerEntry { acknowledged: version, is_tombstone, last_write_start, .. } = *entry;
+        (version > Version(0)).then_some(LatestAck { version, is_tombstone, last_write_start })
     }
 
     /// Number of live keys: acknowledged and not deleted.
@@ -40,14 +40,14 @@ impl Ledger {
     }
 
     #[must_use]
-    pub fn unavailable_most(&self) -> u64 {
-        self.unavailable_most
+    pub fn peak_unavailable(&self) -> u64 {
+        self.peak_unavailable
     }
 
     /// The longest time for which one key was unavailable, in microseconds.
     #[must_use]
-    pub fn unavailable_longest(&self, now: Time) -> u64 {
-        self.dark.longest(now)
+    pub fn longest_outage(&self, now: Time) -> u64 {
+        self.unavailability.longest(now)
     }
 
     /// Keys moved by rebalancing.
@@ -58,55 +58,55 @@ impl Ledger {
 
     /// Total data streamed, including repairs.
     #[must_use]
-    pub fn copied(&self) -> Passage {
+    pub fn copied(&self) -> TransferStats {
         self.copied
     }
 
     /// Data streamed per `(source, destination)`.
     #[must_use]
-    pub fn passages(&self) -> &BTreeMap<(NodeId, NodeId), Passage> {
-        &self.passages
+    pub fn transfers(&self) -> &BTreeMap<(NodeId, NodeId), TransferStats> {
+        &self.transfers
     }
 
     #[must_use]
-    pub fn holding(&self, node: NodeId) -> Holding {
-        self.holdings.get(&node).copied().unwrap_or_default()
+    pub fn usage(&self, node: NodeId) -> NodeUsage {
+        self.node_usage.get(&node).copied().unwrap_or_default()
     }
 
     /// Live keys with fewer than `replicas` up-to-date replicas.
     #[must_use]
-    pub fn short_of(&self, copies: usize) -> u64 {
+    pub fn under_replicated(&self, replicas: usize) -> u64 {
         if let Some(disks) = &self.disks {
-            let mut ends: Vec<u64> = disks.upto.values().copied().collect();
+            let mut ends: Vec<u64> = disks.last_index.values().copied().collect();
             ends.sort_by(|one, two| two.cmp(one));
-            let end = copies.checked_sub(1).map_or(Some(u64::MAX), |at| ends.get(at).copied());
-            return end.map_or(self.keys, |end| disks.beyond(end));
+            let end = replicas.checked_sub(1).map_or(Some(u64::MAX), |at| ends.get(at).copied());
+            return end.map_or(self.keys, |end| disks.keys_after(end));
         }
-        let short = |entry: &&Entry| {
-            let whole =
-                entry.copies.iter().filter(|copy| copy.version >= entry.acknowledged).count();
-            Self::stand(&self.holdings, &self.kept, entry).counts && whole < copies
+        let is_under_replicated = |entry: &&LedgerEntry| {
+            let up_to_date =
+                entry.replicas.iter().filter(|copy| copy.version >= entry.acknowledged).count();
+            Self::key_status(&self.node_usage, &self.hints, entry).is_live && up_to_date < replicas
         };
-        self.entries.iter().filter(short).count() as u64
+        self.entries.iter().filter(is_under_replicated).count() as u64
     }
 
     /// Up to `limit` keys with their holders, sampled evenly in ring order.
     #[must_use]
-    pub fn sample(&self, most: usize) -> Vec<(Key, Vec<NodeId>)> {
-        let every = (self.entries.len() as usize).div_ceil(most.max(1)).max(1);
-        let holders = |entry: &Entry| entry.copies.iter().map(|copy| copy.node).collect();
+    pub fn sample(&self, limit: usize) -> Vec<(Key, Vec<NodeId>)> {
+        let stride = (self.entries.len() as usize).div_ceil(limit.max(1)).max(1);
+        let holders = |entry: &LedgerEntry| entry.replicas.iter().map(|copy| copy.node).collect();
         self.entries
             .iter()
-            .step_by(every)
-            .filter(|entry| !entry.gone)
+            .step_by(stride)
+            .filter(|entry| !entry.is_tombstone)
             .map(|entry| (entry.key.clone(), holders(entry)))
             .collect()
     }
 
     /// Key counts in `buckets` equal arcs of the ring.
     #[must_use]
-    pub fn density(&self, stretches: usize) -> Vec<u32> {
-        let mut counts = alloc::vec![0; stretches.max(1)];
+    pub fn density(&self, buckets: usize) -> Vec<u32> {
+        let mut counts = alloc::vec![0; buckets.max(1)];
         for entry in self.entries.iter() {
             let at = (u128::from(entry.key.position()) * counts.len() as u128) >> 64;
             counts[at as usize] += 1;

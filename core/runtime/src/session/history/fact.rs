@@ -4,13 +4,15 @@
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use shardlab_base::text::direction::isolated;
-use shardlab_check::model::{self, Entry, Held};
-use shardlab_check::{History, Input, Judgement, Operation, Output, Symbol, Verdict, Violation};
+use shardlab_base::text::bidi::isolate_rtl;
+use shardlab_check::model::{self, KeyStates, KvEntry};
+use shardlab_check::{
+    History, Input, LinearizabilityChecker, Operation, Output, Symbol, Verdict, Violation,
+};
 
 /// A history's verdict and the operations on one key or key group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct HistoryFact {
+pub struct OperationHistoryView {
     /// `linearizable`, `not linearizable` or `unknown`; an isolation level for transactions.
     pub verdict: String,
     /// Whether the history is linearizable (strictly serializable for transactions); `None` if
@@ -25,20 +27,20 @@ pub struct HistoryFact {
     /// The selected key, or group of keys connected by batches.
     pub key: String,
     /// Number of keys in the selection.
-    pub joined: u32,
+    pub group_key_count: u32,
     /// Operation count of the selection. May exceed `bars.len()`.
-    pub of_key: u32,
+    pub key_operations: u32,
     /// Operations in the minimal counterexample; zero without a violation.
-    pub smallest: u32,
+    pub counterexample_len: u32,
     /// Up to `MAX_HISTORY_BARS` operations in invocation order.
-    pub bars: Vec<BarFact>,
+    pub bars: Vec<HistoryBarView>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct BarFact {
+pub struct HistoryBarView {
     pub client: String,
     /// Short form of the request and response.
-    pub told: String,
+    pub label: String,
     /// The response alone.
     pub answer: String,
     /// Invocation time, in the history's unit.
@@ -50,138 +52,150 @@ pub struct BarFact {
     /// Event or line number of the return.
     pub returned: u32,
     /// One-based position in the linearization.
-    pub number: Option<u32>,
+    pub linearization_index: Option<u32>,
     /// State after this operation in the linearization; `x = 1, y = 0` for key groups.
     pub state: String,
     /// Whether this is the operation that cannot be linearized.
     pub culprit: bool,
-    pub proves: bool,
-    pub reads: bool,
+    pub in_counterexample: bool,
+    pub is_read_only: bool,
 }
 
-pub(super) const IN_ORDER: &str = "One order of all operations on a key, or on keys that batches join, explains what every client saw.";
+pub(super) const LINEARIZABLE_REASON: &str = "One order of all operations on a key, or on keys that batches join, explains what every client saw.";
 
-pub const BARS_MAX: usize = 240;
-pub const KEYS_MAX: usize = 24;
+pub const MAX_HISTORY_BARS: usize = 240;
+pub const MAX_LISTED_KEYS: usize = 24;
 
 /// Builds the view for `key`, defaulting to the violated or else the busiest key.
 ///
 /// `time` maps an invocation or return, given as its event or line number and its logical
 /// timestamp, to a display time.
-pub fn of(
-    judgement: &Judgement,
+pub fn history_view(
+    checker: &LinearizabilityChecker,
     key: Option<&str>,
-    smallest: bool,
+    counterexample_only: bool,
     reason: String,
     time: &dyn Fn(u32, u32) -> u64,
-) -> HistoryFact {
-    let history = &**judgement.history();
-    let violation = judgement.violation();
-    let mut parts: Vec<usize> = (0..judgement.parts().len()).collect();
-    let size = |at: usize| judgement.parts()[at].operations.len();
-    let wrong = |at: usize| {
-        let of = |it: &Violation| judgement.parts()[at].keys.contains(&it.keys[0]);
-        violation.is_some_and(of)
+) -> OperationHistoryView {
+    let history = &**checker.history();
+    let violation = checker.violation();
+    let mut partitions: Vec<usize> = (0..checker.partitions().len()).collect();
+    let size = |at: usize| checker.partitions()[at].operations.len();
+    let is_violated = |at: usize| {
+        let in_partition = |it: &Violation| checker.partitions()[at].keys.contains(&it.keys[0]);
+        violation.is_some_and(in_partition)
     };
-    parts.sort_by(|one, two| {
-        (!wrong(*one), size(*two), *one).cmp(&(!wrong(*two), size(*one), *two))
+    partitions.sort_by(|one, two| {
+        (!is_violated(*one), size(*two), *one).cmp(&(!is_violated(*two), size(*one), *two))
     });
-    let named = |at: usize| history.keys(&judgement.parts()[at].keys);
-    let mut fact = HistoryFact {
-        verdict: judgement.verdict().map_or_else(String::new, |verdict| verdict.to_string()),
-        holds: holds(judgement.verdict()),
+    let key_label = |at: usize| history.format_keys(&checker.partitions()[at].keys);
+    let mut view = OperationHistoryView {
+        verdict: checker.verdict().map_or_else(String::new, |verdict| verdict.to_string()),
+        holds: holds(checker.verdict()),
         reason,
         operations: history.operations.len() as u32,
-        keys: judgement.parts().iter().map(|part| part.keys.len() as u32).sum(),
-        busiest: parts.iter().take(KEYS_MAX).map(|at| (named(*at), size(*at) as u32)).collect(),
-        smallest: violation.map_or(0, |it| it.smallest.len() as u32),
-        ..HistoryFact::default()
+        keys: checker.partitions().iter().map(|partition| partition.keys.len() as u32).sum(),
+        busiest: partitions
+            .iter()
+            .take(MAX_LISTED_KEYS)
+            .map(|at| (key_label(*at), size(*at) as u32))
+            .collect(),
+        counterexample_len: violation.map_or(0, |it| it.counterexample.len() as u32),
+        ..OperationHistoryView::default()
     };
-    let chosen = key.and_then(|key| parts.iter().find(|at| named(**at) == key));
-    let Some(chosen) = chosen.or(parts.first()).copied() else { return fact };
-    let part = &judgement.parts()[chosen];
-    fact.key = named(chosen);
-    fact.joined = part.keys.len() as u32;
-    fact.of_key = size(chosen) as u32;
-    let violation = violation.filter(|_| wrong(chosen));
-    let ordered = violation.map_or(part.order.as_slice(), |it| it.order.as_slice());
-    let states = states(history, &part.keys, ordered);
-    let joined = part.keys.len() > 1;
+    let chosen = key.and_then(|key| partitions.iter().find(|at| key_label(**at) == key));
+    let Some(chosen) = chosen.or(partitions.first()).copied() else { return view };
+    let partition = &checker.partitions()[chosen];
+    view.key = key_label(chosen);
+    view.group_key_count = partition.keys.len() as u32;
+    view.key_operations = size(chosen) as u32;
+    let violation = violation.filter(|_| is_violated(chosen));
+    let ordered = violation.map_or(partition.order.as_slice(), |it| it.order.as_slice());
+    let states = states(history, &partition.keys, ordered);
+    let is_multi_key = partition.keys.len() > 1;
     let number = |at: u32| ordered.iter().position(|it| *it == at);
-    let shown = match violation.filter(|_| smallest) {
-        Some(violation) => violation.smallest.as_slice(),
-        None => part.operations.as_slice(),
+    let shown = match violation.filter(|_| counterexample_only) {
+        Some(violation) => violation.counterexample.as_slice(),
+        None => partition.operations.as_slice(),
     };
-    for at in around(shown, violation.map(|it| it.culprit)) {
+    for at in visible_window(shown, violation.map(|it| it.culprit)) {
         let operation = &history.operations[*at as usize];
-        let place = number(*at);
-        fact.bars.push(BarFact {
-            client: history.client(*at).to_string(),
-            told: isolated(if joined { history.told_with_keys(*at) } else { history.told(*at) }),
-            answer: history.answered(*at),
-            from: time(operation.called, operation.call),
-            to: (!operation.is_open()).then(|| time(operation.returned, operation.back)),
-            called: operation.called,
-            returned: operation.returned,
-            number: place.map(|place| place as u32 + 1),
-            state: place.map_or_else(String::new, |place| isolated(states[place].clone())),
+        let position = number(*at);
+        view.bars.push(HistoryBarView {
+            client: history.client_name(*at).to_string(),
+            label: isolate_rtl(if is_multi_key {
+                history.format_operation_with_keys(*at)
+            } else {
+                history.format_operation(*at)
+            }),
+            answer: history.format_return(*at),
+            from: time(operation.call_ref, operation.call_time),
+            to: (!operation.is_open()).then(|| time(operation.return_ref, operation.return_time)),
+            called: operation.call_ref,
+            returned: operation.return_ref,
+            linearization_index: position.map(|position| position as u32 + 1),
+            state: position
+                .map_or_else(String::new, |position| isolate_rtl(states[position].clone())),
             culprit: violation.is_some_and(|it| it.culprit == *at),
-            reads: history.each(operation).all(|access| access.input == Input::Get),
-            proves: violation.is_some_and(|it| it.smallest.contains(at)),
+            is_read_only: history.accesses_of(operation).all(|access| access.input == Input::Get),
+            in_counterexample: violation.is_some_and(|it| it.counterexample.contains(at)),
         });
     }
-    fact
+    view
 }
 
 /// Up to `MAX_HISTORY_BARS` operations, ending shortly after the culprit or else starting at the
 /// beginning.
-fn around(operations: &[u32], culprit: Option<u32>) -> &[u32] {
+fn visible_window(operations: &[u32], culprit: Option<u32>) -> &[u32] {
     let last = culprit.and_then(|culprit| operations.iter().position(|at| *at == culprit));
-    let end = last.map_or(BARS_MAX, |last| (last + 20).max(BARS_MAX)).min(operations.len());
-    &operations[end.saturating_sub(BARS_MAX)..end]
+    let end = last
+        .map_or(MAX_HISTORY_BARS, |last| (last + 20).max(MAX_HISTORY_BARS))
+        .min(operations.len());
+    &operations[end.saturating_sub(MAX_HISTORY_BARS)..end]
 }
 
 /// For larger key groups, a state lists only the keys that the operation accesses.
-const HELD_MAX: usize = 4;
+const MAX_STATE_KEYS: usize = 4;
 
 /// The formatted state after each operation in `order`.
 fn states(history: &History, keys: &[Symbol], order: &[u32]) -> Vec<String> {
-    let mut held = Held::new();
+    let mut values = KeyStates::new();
     let mut states = Vec::new();
     for at in order {
         let operation = history.operations[*at as usize];
         // An operation that returned after the violation was linearized with an unknown output.
         let open = Operation { output: Output::Unknown, ..operation };
-        let next = model::after(&Entry, history, &held, &operation);
-        held = next.or_else(|| model::after(&Entry, history, &held, &open)).unwrap_or(held);
-        let holds = |key: Symbol| match held.get(&key) {
-            Some(Some(text)) => short(text),
+        let next = model::apply(&KvEntry, history, &values, &operation);
+        values = next.or_else(|| model::apply(&KvEntry, history, &values, &open)).unwrap_or(values);
+        let format_value = |key: Symbol| match values.get(&key) {
+            Some(Some(text)) => truncate_start(text),
             Some(None) => String::from("null"),
-            None => short(history.words.shown(history.start)),
+            None => truncate_start(history.symbols.display(history.initial_value)),
         };
         states.push(match keys {
-            [key] => holds(*key),
+            [key] => format_value(*key),
             keys => {
-                let of_it = |key: &&Symbol| {
-                    keys.len() <= HELD_MAX
-                        || history.each(&operation).any(|access| access.key == **key)
+                let is_shown = |key: &&Symbol| {
+                    keys.len() <= MAX_STATE_KEYS
+                        || history.accesses_of(&operation).any(|access| access.key == **key)
                 };
-                let told = keys.iter().filter(of_it);
-                let told = told.map(|key| format!("{} = {}", history.value(*key), holds(*key)));
-                told.collect::<Vec<_>>().join(", ")
+                let label = keys.iter().filter(is_shown);
+                let label = label
+                    .map(|key| format!("{} = {}", history.format_value(*key), format_value(*key)));
+                label.collect::<Vec<_>>().join(", ")
             }
         });
     }
     states
 }
 
-fn short(text: &str) -> String {
-    const LONGEST: usize = 40;
-    let letters = text.chars().count();
-    if letters <= LONGEST {
+fn truncate_start(text: &str) -> String {
+    const MAX_CHARS: usize = 40;
+    let char_count = text.chars().count();
+    if char_count <= MAX_CHARS {
         return String::from(text);
     }
-    let end: String = text.chars().skip(letters - LONGEST).collect();
+    let end: String = text.chars().skip(char_count - MAX_CHARS).collect();
     format!("…{end}")
 }
 
@@ -190,7 +204,7 @@ fn short(text: &str) -> String {
 pub fn holds(verdict: Option<Verdict>) -> Option<bool> {
     match verdict {
         Some(Verdict::Linearizable) => Some(true),
-        Some(Verdict::Not) => Some(false),
+        Some(Verdict::NotLinearizable) => Some(false),
         Some(Verdict::Unknown) | None => None,
     }
 }

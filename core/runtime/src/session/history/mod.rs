@@ -4,54 +4,59 @@
 //! it. Work is bounded; an exhausted budget gives an unknown result, which does not count as a
 //! pass.
 
+mod extract;
 pub mod fact;
-mod fold;
-mod reason;
-pub mod trial;
+pub mod file_check;
+mod violation;
 
-use super::fact::{Ground, Verdict};
-use super::judge::undecided;
+use super::expectations::undecided_reason;
+use super::fact::{Verdict, VerdictBasis};
 use super::run::Run;
 use crate::lab::Process;
-use crate::scenario::{Claim, Expectation, Scenario};
+use crate::scenario::{Assertion, Expectation, Scenario};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use fact::HistoryFact;
-use shardlab_check::{Budget, History, Input, Judgement, OPEN, Object, Operation, Violation};
+use fact::OperationHistoryView;
+use shardlab_check::{
+    Budget, History, Input, LinearizabilityChecker, ModelKind, OPEN, Operation, Violation,
+};
 use shardlab_sim::Trace;
 
 /// Keyword of the invariant checked here.
-pub const LAW: &str = "linearizable";
+pub const LINEARIZABLE: &str = "linearizable";
 
 /// Checker budget per history: about half a second in a browser.
 pub const BUDGET: Budget = Budget { work: 60_000_000, memory: 16 << 20 };
 
 #[derive(Clone, Debug)]
-pub struct Judged {
+pub struct CheckedHistory {
     /// Cluster index.
     pub cluster: usize,
-    judgement: Judgement,
+    checker: LinearizabilityChecker,
     /// Whether any client in the run issued a scan.
-    scans: bool,
+    has_scans: bool,
     /// Number of historical reads excluded from the history.
-    of_past: u64,
+    historical_reads: u64,
 }
 
 /// Worst-case cost of reading one event, in checker work units.
-const LOOKS_AN_EVENT: u64 = 20;
+const CHECK_COST_PER_EVENT: u64 = 20;
 
 /// Incrementally extracts and checks the histories of a finished run.
 #[derive(Clone, Debug)]
-pub struct Judging {
-    reader: fold::Reader,
-    judged: Vec<Judged>,
+pub struct HistoryChecker {
+    extractor: extract::HistoryExtractor,
+    checked: Vec<CheckedHistory>,
 }
 
-impl Judging {
+impl HistoryChecker {
     #[must_use]
     pub fn new(scenario: &Scenario) -> Self {
-        Self { reader: fold::Reader::new(scenario.clusters.len()), judged: Vec::new() }
+        Self {
+            extractor: extract::HistoryExtractor::new(scenario.clusters.len()),
+            checked: Vec::new(),
+        }
     }
 
     /// Spends about `work` units. Returns the results once every history is checked.
@@ -61,83 +66,90 @@ impl Judging {
         run: &Run,
         scenario: &Scenario,
         mut work: u64,
-    ) -> Option<Vec<Judged>> {
-        let events = u32::try_from(work / LOOKS_AN_EVENT).unwrap_or(u32::MAX);
-        if !self.reader.read(trace, run, events) {
+    ) -> Option<Vec<CheckedHistory>> {
+        let events = u32::try_from(work / CHECK_COST_PER_EVENT).unwrap_or(u32::MAX);
+        if !self.extractor.read(trace, run, events) {
             return None;
         }
-        while let Some((cluster, history, of_past)) = self.reader.pop() {
-            work = work.saturating_sub(history.operations.len() as u64 * LOOKS_AN_EVENT);
+        while let Some((cluster, history, historical_reads)) = self.extractor.pop() {
+            work = work.saturating_sub(history.operations.len() as u64 * CHECK_COST_PER_EVENT);
             if scenario.clusters[cluster].kind.lab().has_clients
-                && let Ok(judgement) = Judgement::new(history.into(), Object::Store, BUDGET)
+                && let Ok(checker) =
+                    LinearizabilityChecker::new(history.into(), ModelKind::Store, BUDGET)
             {
-                let scans = self.reader.has_scans();
-                self.judged.insert(0, Judged { cluster, judgement, scans, of_past });
+                let has_scans = self.extractor.has_scans();
+                self.checked
+                    .insert(0, CheckedHistory { cluster, checker, has_scans, historical_reads });
             }
             if work == 0 {
                 return None;
             }
         }
-        for one in &mut self.judged {
-            while !one.judgement.is_done() {
-                let before = one.judgement.spent().0;
-                one.judgement.advance(work.max(1));
-                work = work.saturating_sub(one.judgement.spent().0 - before);
+        for one in &mut self.checked {
+            while !one.checker.is_done() {
+                let before = one.checker.spent().0;
+                one.checker.advance(work.max(1));
+                work = work.saturating_sub(one.checker.spent().0 - before);
                 if work == 0 {
                     return None;
                 }
             }
         }
-        Some(core::mem::take(&mut self.judged))
+        Some(core::mem::take(&mut self.checked))
     }
 }
 
-impl Judged {
+impl CheckedHistory {
     #[must_use]
     pub fn history(&self) -> &History {
-        self.judgement.history()
+        self.checker.history()
     }
 
     #[must_use]
-    pub fn judgement(&self) -> &Judgement {
-        &self.judgement
+    pub fn checker(&self) -> &LinearizabilityChecker {
+        &self.checker
     }
 
     /// Whether any client got a response. Otherwise the history is vacuously linearizable.
     fn is_tested(&self) -> bool {
         // Only initial writes last exactly one tick.
-        let own = |it: &&Operation| it.back != it.call + 1;
-        self.history().operations.iter().filter(own).any(|it| it.back != OPEN)
+        let is_client_op = |it: &&Operation| it.return_time != it.call_time + 1;
+        self.history().operations.iter().filter(is_client_op).any(|it| it.return_time != OPEN)
     }
 
     fn holds(&self) -> Option<bool> {
-        let holds = fact::holds(self.judgement.verdict());
+        let holds = fact::holds(self.checker.verdict());
         holds.map(|holds| holds && self.is_tested())
     }
 
     #[must_use]
-    pub fn fact(&self, key: Option<&str>, smallest: bool, trace: &Trace<Process>) -> HistoryFact {
+    pub fn to_view(
+        &self,
+        key: Option<&str>,
+        counterexample_only: bool,
+        trace: &Trace<Process>,
+    ) -> OperationHistoryView {
         let time = |event: u32, _| trace.get(event).map_or(0, |event| event.at.0);
-        fact::of(&self.judgement, key, smallest, self.reason(trace), &time)
+        fact::history_view(&self.checker, key, counterexample_only, self.reason(trace), &time)
     }
 
     fn reason(&self, trace: &Trace<Process>) -> String {
-        let reason = self.reason_of_present(trace);
-        if self.of_past == 0 {
+        let reason = self.base_reason(trace);
+        if self.historical_reads == 0 {
             return reason;
         }
-        let reads = shardlab_base::number::many(self.of_past, "read");
+        let reads = shardlab_base::number::pluralize(self.historical_reads, "read");
         format!("{reason} This leaves out {reads} of the past, which true-past judges.")
     }
 
-    fn reason_of_present(&self, trace: &Trace<Process>) -> String {
-        match (self.holds(), self.judgement.violation()) {
-            (_, Some(violation)) => reason::of(self.history(), violation, trace),
-            (Some(true), None) if self.scans => format!(
+    fn base_reason(&self, trace: &Trace<Process>) -> String {
+        match (self.holds(), self.checker.violation()) {
+            (_, Some(violation)) => violation::describe_violation(self.history(), violation, trace),
+            (Some(true), None) if self.has_scans => format!(
                 "{} A scan counts as reads of single keys: it may be no snapshot.",
-                fact::IN_ORDER
+                fact::LINEARIZABLE_REASON
             ),
-            (Some(true), None) => String::from(fact::IN_ORDER),
+            (Some(true), None) => String::from(fact::LINEARIZABLE_REASON),
             (Some(false), None) if self.history().operations.is_empty() => {
                 String::from("No client asked anything, so there is nothing to judge.")
             }
@@ -145,38 +157,39 @@ impl Judged {
                 String::from("No client got an answer, so there is nothing to judge.")
             }
             (None, None) => {
-                let (work, _) = self.judgement.spent();
+                let (work, _) = self.checker.spent();
                 format!("After {work} looks at operations neither is clear: the budget is spent.")
             }
         }
     }
 
     /// Counts operations as the metrics do: one per key of a batch, excluding initial writes.
-    fn asked(&self) -> u64 {
+    fn operation_count(&self) -> u64 {
         // Only initial writes last exactly one tick.
-        let own = self.history().operations.iter().filter(|it| it.back != it.call + 1);
-        let keys = own.map(|operation| match operation.input {
+        let client_ops =
+            self.history().operations.iter().filter(|it| it.return_time != it.call_time + 1);
+        let keys = client_ops.map(|operation| match operation.input {
             Input::Batch(_, keys) => u64::from(keys),
             _ => 1,
         });
         keys.sum()
     }
 
-    fn measured(&self) -> String {
-        let many = format!("{} operations", self.asked());
+    fn summary(&self) -> String {
+        let count = format!("{} operations", self.operation_count());
         match self.holds() {
             _ if self.history().operations.is_empty() => String::from("no operation"),
-            Some(false) if !self.is_tested() => format!("{many}, none answered"),
-            Some(true) => format!("{many} in order"),
-            Some(false) => format!("{many}, not linearizable"),
-            None => format!("{many}, not known"),
+            Some(false) if !self.is_tested() => format!("{count}, none answered"),
+            Some(true) => format!("{count} in order"),
+            Some(false) => format!("{count}, not linearizable"),
+            None => format!("{count}, not known"),
         }
     }
 }
 
 #[must_use]
-pub fn is_asked(expectation: &Expectation) -> bool {
-    matches!(&expectation.claim, Claim::Law(law, _) if law == LAW)
+pub fn expects_linearizability(expectation: &Expectation) -> bool {
+    matches!(&expectation.assertion, Assertion::Invariant(invariant, _) if invariant == LINEARIZABLE)
 }
 
 /// The verdict on a linearizability expectation. `checked` is `None` until the check completes.
@@ -184,11 +197,13 @@ pub fn is_asked(expectation: &Expectation) -> bool {
 pub fn verdict(
     expectation: &Expectation,
     scenario: &Scenario,
-    judged: Option<&[Judged]>,
+    checked: Option<&[CheckedHistory]>,
     trace: &Trace<Process>,
     run: &Run,
 ) -> Verdict {
-    let Claim::Law(_, of) = &expectation.claim else { return Verdict::default() };
+    let Assertion::Invariant(_, subject) = &expectation.assertion else {
+        return Verdict::default();
+    };
     let mut verdict = Verdict {
         text: expectation.text.clone(),
         span: expectation.span,
@@ -196,24 +211,27 @@ pub fn verdict(
         reason: String::from("It is judged when the run has ended."),
         ..Verdict::default()
     };
-    let Some(judged) = judged else { return verdict };
-    let named = |at: usize| scenario.clusters.get(at).map(|cluster| cluster.name.as_str());
-    let asked: Vec<&Judged> = judged
+    let Some(checked) = checked else { return verdict };
+    let cluster_name = |at: usize| scenario.clusters.get(at).map(|cluster| cluster.name.as_str());
+    let candidates: Vec<&CheckedHistory> = checked
         .iter()
-        .filter(|judged| of.as_deref().is_none_or(|of| named(judged.cluster) == Some(of)))
-        .filter(|judged| of.is_some() || !judged.history().operations.is_empty())
+        .filter(|checked| {
+            subject.as_deref().is_none_or(|subject| cluster_name(checked.cluster) == Some(subject))
+        })
+        .filter(|checked| subject.is_some() || !checked.history().operations.is_empty())
         .collect();
     verdict.at = run.ended;
     // Report the first violation, else the first unknown result, else the first untested history.
-    let told = asked.iter().find(|it| it.judgement.violation().is_some());
-    let told = told.or_else(|| asked.iter().find(|it| it.holds().is_none()));
-    let told = told.or_else(|| asked.iter().find(|it| !it.is_tested())).or(asked.first());
-    let Some(told) = told else {
-        verdict.ground = Ground::Nothing;
+    let reported = candidates.iter().find(|it| it.checker.violation().is_some());
+    let reported = reported.or_else(|| candidates.iter().find(|it| it.holds().is_none()));
+    let reported =
+        reported.or_else(|| candidates.iter().find(|it| !it.is_tested())).or(candidates.first());
+    let Some(reported) = reported else {
+        verdict.basis = VerdictBasis::Vacuous;
         if let Some(truncated) = run.truncated {
-            verdict.ground = Ground::Truncated;
+            verdict.basis = VerdictBasis::Truncated;
             verdict.at = None;
-            verdict.reason = undecided(&truncated, "No client asked anything so far.");
+            verdict.reason = undecided_reason(&truncated, "No client asked anything so far.");
             return verdict;
         }
         verdict.holds = Some(false);
@@ -221,26 +239,26 @@ pub fn verdict(
         verdict.reason = String::from("No client asked anything, so there is nothing to judge.");
         return verdict;
     };
-    verdict.measured = told.measured();
+    verdict.measured = reported.summary();
     // An unknown result or a history without responses satisfies neither the expectation nor its
     // negation.
-    let holds = told.holds().is_some_and(|holds| holds != expectation.negated);
-    verdict.holds = Some(told.is_tested() && holds);
-    verdict.reason = told.reason(trace);
-    verdict.ground = match told.holds() {
-        _ if !told.is_tested() => Ground::Nothing,
-        Some(_) => Ground::Measured,
-        None => Ground::Budget,
+    let holds = reported.holds().is_some_and(|holds| holds != expectation.negated);
+    verdict.holds = Some(reported.is_tested() && holds);
+    verdict.reason = reported.reason(trace);
+    verdict.basis = match reported.holds() {
+        _ if !reported.is_tested() => VerdictBasis::Vacuous,
+        Some(_) => VerdictBasis::Measured,
+        None => VerdictBasis::Budget,
     };
-    if let Some(truncated) = run.truncated.filter(|_| told.judgement.violation().is_none()) {
+    if let Some(truncated) = run.truncated.filter(|_| reported.checker.violation().is_none()) {
         // A linearizable prefix says nothing about the rest of the run.
         verdict.holds = None;
         verdict.at = None;
-        verdict.ground = Ground::Truncated;
-        verdict.reason = undecided(&truncated, &verdict.reason);
+        verdict.basis = VerdictBasis::Truncated;
+        verdict.reason = undecided_reason(&truncated, &verdict.reason);
     }
-    if let Some(violation) = told.judgement.violation() {
-        verdict.evidence = evidence(told.history(), violation);
+    if let Some(violation) = reported.checker.violation() {
+        verdict.evidence = evidence(reported.history(), violation);
         verdict.at = verdict.evidence.first().and_then(|seq| trace.get(*seq)).map(|it| it.at);
     }
     verdict
@@ -251,14 +269,14 @@ fn evidence(history: &History, violation: &Violation) -> Vec<u32> {
     let operation = |at: u32| &history.operations[at as usize];
     let culprit = operation(violation.culprit);
     let mut others: Vec<u32> = Vec::new();
-    for at in &violation.smallest {
+    for at in &violation.counterexample {
         let operation = operation(*at);
-        others.extend([operation.called, operation.returned]);
+        others.extend([operation.call_ref, operation.return_ref]);
     }
     others.sort();
     others.dedup();
-    others.retain(|seq| *seq != culprit.returned);
-    let mut events = alloc::vec![culprit.returned];
+    others.retain(|seq| *seq != culprit.return_ref);
+    let mut events = alloc::vec![culprit.return_ref];
     events.extend(others);
     events
 }

@@ -1,58 +1,58 @@
 //! The properties that a shrunk scenario must preserve to count as the same failure.
 
-use crate::scenario::Claim;
-use crate::session::fact::{Ground, Verdict};
+use crate::scenario::Assertion;
+use crate::session::fact::{Verdict, VerdictBasis};
 use crate::session::run::Run;
-use crate::session::{Session, judge};
+use crate::session::{Session, expectations};
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sim::{Fault, Kind, Power};
+use shardlab_sim::{Fault, PowerState, SimEventKind};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Failure {
-    ground: Ground,
+pub(super) struct FailureSignature {
+    basis: VerdictBasis,
     /// Number of evidence events, capped at two. Must not decrease.
-    shown: usize,
+    evidence_count: usize,
     /// Whether the expectation concerns client operations and some completed.
-    operations: bool,
+    has_operations: bool,
     /// Whether the metric was zero. Zero throughput is a different failure from low throughput.
-    zero: Option<bool>,
+    is_zero: Option<bool>,
     /// Distinguishes transient from permanent violations.
-    at_end: Option<bool>,
-    parts: Vec<&'static str>,
+    holds_at_end: Option<bool>,
+    violated_conjuncts: Vec<&'static str>,
     /// The worst outage of the run. Must not increase.
-    away: Away,
+    outage: OutageSeverity,
     /// The status of every expectation, in source order.
-    fates: Vec<Fate>,
+    statuses: Vec<ExpectationStatus>,
     /// Whether the expectation holds without faults. Guards against candidates that fail only
     /// because the cluster became too small.
-    pub(super) caused: bool,
+    pub(super) caused_by_faults: bool,
     /// Diagnostic messages. A candidate must not add any.
-    pub(super) problems: Vec<String>,
+    pub(super) diagnostics: Vec<String>,
 }
 
 /// The extent to which a cluster's nodes are down or unreachable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Away {
+pub(super) enum OutageSeverity {
     /// Some running node can reach a majority.
     #[default]
-    Few,
+    Minority,
     /// No running node can reach a majority.
-    Most,
+    QuorumLost,
     /// No node is running.
-    All,
+    Total,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
+enum ExpectationStatus {
     Held,
     Untested,
     Undecided,
     Failed,
 }
 
-impl Fate {
-    fn of(verdict: &Verdict) -> Self {
+impl ExpectationStatus {
+    fn from_verdict(verdict: &Verdict) -> Self {
         match verdict.holds {
             _ if verdict.is_untested() => Self::Untested,
             _ if verdict.is_undecided() => Self::Undecided,
@@ -73,69 +73,87 @@ impl Fate {
     }
 }
 
-impl Failure {
+impl FailureSignature {
     /// The signature of the failed expectation `number` in a finished run.
-    pub(super) fn of(session: &Session, verdicts: &[Verdict], number: usize, away: Away) -> Self {
+    pub(super) fn new(
+        session: &Session,
+        verdicts: &[Verdict],
+        number: usize,
+        outage: OutageSeverity,
+    ) -> Self {
         let verdict = &verdicts[number];
-        let claim = session.scenario().expectations.get(number).map(|it| &it.claim);
-        let front = session.timeline.front();
-        let source = session.source(front);
-        let zero = match claim {
-            Some(Claim::Measure { metric, .. }) => {
-                source.number(metric).map(|number| number.millionths == 0)
+        let assertion = session.scenario().expectations.get(number).map(|it| &it.assertion);
+        let frontier = session.timeline.frontier();
+        let source = session.metric_source(frontier);
+        let is_zero = match assertion {
+            Some(Assertion::Metric { metric, .. }) => {
+                source.evaluate(metric).map(|number| number.millionths == 0)
             }
-            Some(Claim::Law(..)) | None => None,
+            Some(Assertion::Invariant(..)) | None => None,
         };
-        let series = front.measures.clusters().iter().flat_map(|of| of.common.series.stretches());
-        let operations = series.map(|stretch| stretch.good + stretch.bad).any(|count| count > 0);
+        let series =
+            frontier.metrics.clusters().iter().flat_map(|metrics| metrics.common.series.buckets());
+        let has_operations =
+            series.map(|bucket| bucket.succeeded + bucket.failed).any(|count| count > 0);
         Self {
-            ground: verdict.ground,
-            shown: verdict.evidence.len().min(2),
-            operations: operations
-                && claim.is_some_and(|claim| judge::is_about_operations(session.labs(), claim)),
-            zero,
-            at_end: front.judge.stands(&source, number),
-            parts: front.judge.broken(&source, number),
-            away,
-            fates: verdicts.iter().map(Fate::of).collect(),
-            caused: false,
-            problems: session.diagnostics().into_iter().map(|problem| problem.message).collect(),
+            basis: verdict.basis,
+            evidence_count: verdict.evidence.len().min(2),
+            has_operations: has_operations
+                && assertion.is_some_and(|assertion| {
+                    expectations::requires_operations(session.labs(), assertion)
+                }),
+            is_zero,
+            holds_at_end: frontier.checker.holds_now(&source, number),
+            violated_conjuncts: frontier.checker.violated_conjuncts(&source, number),
+            outage,
+            statuses: verdicts.iter().map(ExpectationStatus::from_verdict).collect(),
+            caused_by_faults: false,
+            diagnostics: session
+                .diagnostics()
+                .into_iter()
+                .map(|diagnostic| diagnostic.message)
+                .collect(),
         }
     }
 
-    pub(super) fn is_kept_by(&self, other: &Self) -> bool {
-        self.ground == other.ground
-            && self.shown <= other.shown
-            && self.operations <= other.operations
-            && self.zero == other.zero
-            && self.at_end == other.at_end
-            && self.parts.is_empty() == other.parts.is_empty()
-            && other.parts.iter().all(|part| self.parts.contains(part))
-            && other.away <= self.away
-            && self.fates.iter().zip(&other.fates).all(|(one, other)| one.may_become(*other))
-            && other.problems.iter().all(|problem| self.problems.contains(problem))
+    pub(super) fn is_preserved_by(&self, other: &Self) -> bool {
+        self.basis == other.basis
+            && self.evidence_count <= other.evidence_count
+            && self.has_operations <= other.has_operations
+            && self.is_zero == other.is_zero
+            && self.holds_at_end == other.holds_at_end
+            && self.violated_conjuncts.is_empty() == other.violated_conjuncts.is_empty()
+            && other
+                .violated_conjuncts
+                .iter()
+                .all(|conjunct| self.violated_conjuncts.contains(conjunct))
+            && other.outage <= self.outage
+            && self.statuses.iter().zip(&other.statuses).all(|(one, other)| one.may_become(*other))
+            && other.diagnostics.iter().all(|diagnostic| self.diagnostics.contains(diagnostic))
     }
 }
 
 /// The connectivity check is quadratic, so larger clusters only count running nodes.
-const REACH_MAX: usize = 64;
+const MAX_CONNECTIVITY_NODES: usize = 64;
 
-impl Away {
+impl OutageSeverity {
     /// Runs the session to its end and returns the worst outage.
-    pub(super) fn during(session: &mut Session) -> Self {
-        let (mut worst, mut seen) = (Self::Few, 0);
+    pub(super) fn worst_in_run(session: &mut Session) -> Self {
+        let (mut worst, mut seen) = (Self::Minority, 0);
         loop {
-            let ended = session.compute_onwards(1);
+            let ended = session.compute_without_checkpoints(1);
             let trace = session.timeline.trace();
             let new = (seen..).map_while(|seq| trace.get(seq)).inspect(|_| seen += 1);
-            let changed = |kind: &Kind<_>| {
+            let changed = |kind: &SimEventKind<_>| {
                 matches!(
                     kind,
-                    Kind::Fault(Fault::Crashed | Fault::Halted | Fault::Paused | Fault::Cut { .. })
+                    SimEventKind::Fault(
+                        Fault::Crashed | Fault::Halted | Fault::Paused | Fault::Partitioned { .. }
+                    )
                 )
             };
             if new.fold(false, |any, event| any | changed(&event.kind)) {
-                worst = worst.max(Self::now(session.timeline.front()));
+                worst = worst.max(Self::current(session.timeline.frontier()));
             }
             if ended {
                 return worst;
@@ -144,34 +162,36 @@ impl Away {
     }
 
     /// The severity in the worst-affected cluster.
-    fn now(run: &Run) -> Self {
-        let mut parties: Vec<Vec<_>> = Vec::new();
-        for node in run.nodes.workers() {
+    fn current(run: &Run) -> Self {
+        let mut clusters: Vec<Vec<_>> = Vec::new();
+        for node in run.nodes.data_nodes() {
             let Some(entry) = run.nodes.get(node) else { continue };
-            if parties.len() <= entry.cluster {
-                parties.resize(entry.cluster + 1, Vec::new());
+            if clusters.len() <= entry.cluster {
+                clusters.resize(entry.cluster + 1, Vec::new());
             }
-            parties[entry.cluster].push(node);
+            clusters[entry.cluster].push(node);
         }
         let network = run.world.network();
-        let of = |nodes: &Vec<_>| {
-            let up = nodes.iter().copied().filter(|node| run.world.power(*node) == Power::Up);
+        let severity = |nodes: &Vec<_>| {
+            let up = nodes.iter().copied().filter(|node| run.world.power(*node) == PowerState::Up);
             let up: Vec<_> = up.collect();
-            let reached = |node| {
-                let both = |other| !network.is_cut(node, other) && !network.is_cut(other, node);
+            let reachable = |node| {
+                let both = |other| {
+                    !network.is_partitioned(node, other) && !network.is_partitioned(other, node)
+                };
                 up.iter().filter(|other| **other == node || both(**other)).count()
             };
-            let best = match nodes.len() > REACH_MAX {
+            let best = match nodes.len() > MAX_CONNECTIVITY_NODES {
                 true => up.len(),
-                false => up.iter().map(|node| reached(*node)).max().unwrap_or(0),
+                false => up.iter().map(|node| reachable(*node)).max().unwrap_or(0),
             };
             match best {
-                _ if 2 * best > nodes.len() => Self::Few,
-                0 => Self::All,
-                _ => Self::Most,
+                _ if 2 * best > nodes.len() => Self::Minority,
+                0 => Self::Total,
+                _ => Self::QuorumLost,
             }
         };
-        let lacking = parties.iter().filter(|nodes| !nodes.is_empty()).map(of);
-        lacking.max().unwrap_or_default()
+        let severities = clusters.iter().filter(|nodes| !nodes.is_empty()).map(severity);
+        severities.max().unwrap_or_default()
     }
 }

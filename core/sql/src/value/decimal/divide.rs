@@ -1,66 +1,68 @@
 //! Decimal division and remainder.
 
-use super::{Decimal, digits, ten};
-use crate::limit;
-use crate::problem::Outcome;
+use super::{Decimal, digits, pow10};
+use crate::error::SqlResult;
+use crate::limits;
 
-const LEAST: i64 = 16;
+const MIN_SIGNIFICANT_DIGITS: i64 = 16;
 
 impl Decimal {
     /// The leading digit and its weight in PostgreSQL's base 10,000.
-    fn first(&self) -> (u64, i64) {
+    fn leading_group(&self) -> (u64, i64) {
         let digits = self.digits();
         let Some((highest, rest)) = digits.split_last() else { return (0, 0) };
         let (mut lead, mut length) = (u64::from(*highest), highest.ilog10() + 1);
         if let Some(next) = rest.last() {
             (lead, length) = (lead * 1_000_000_000 + u64::from(*next), length + 9);
         }
-        let power = digits::length(&digits) as i64 - 1 - self.scale() as i64;
-        let place = power.div_euclid(4);
-        let wanted = (power - 4 * place + 1) as u32;
-        let first = if length > wanted {
-            lead / 10_u64.pow(length - wanted)
+        let power = digits::digit_count(&digits) as i64 - 1 - self.scale() as i64;
+        let weight = power.div_euclid(4);
+        let required = (power - 4 * weight + 1) as u32;
+        let first = if length > required {
+            lead / 10_u64.pow(length - required)
         } else {
-            lead * 10_u64.pow(wanted - length)
+            lead * 10_u64.pow(required - length)
         };
-        (first, place)
+        (first, weight)
     }
 
     /// At least 16 significant digits and the scale of either operand, as in PostgreSQL.
-    fn scale_over(&self, other: &Self) -> usize {
-        let ((one, place), (by, below)) = (self.first(), other.first());
-        let place = place - below - i64::from(one <= by);
-        let scale = usize::try_from(LEAST - 4 * place).unwrap_or(0);
-        scale.max(self.scale()).max(other.scale()).min(limit::DIGITS)
+    fn quotient_scale(&self, other: &Self) -> usize {
+        let ((dividend, weight), (divisor, divisor_weight)) =
+            (self.leading_group(), other.leading_group());
+        let weight = weight - divisor_weight - i64::from(dividend <= divisor);
+        let scale = usize::try_from(MIN_SIGNIFICANT_DIGITS - 4 * weight).unwrap_or(0);
+        scale.max(self.scale()).max(other.scale()).min(limits::MAX_NUMERIC_DIGITS)
     }
 
     /// Rounds half away from zero. `other` must be nonzero.
-    pub(super) fn over(&self, other: &Self) -> Outcome<Self> {
-        let scale = self.scale_over(other);
+    pub(super) fn divide(&self, other: &Self) -> SqlResult<Self> {
+        let scale = self.quotient_scale(other);
         let more = scale + other.scale() - self.scale();
-        if let (Self::Short(one, _), Self::Short(by, _)) = (self, other)
-            && let Some(one) = ten(more).and_then(|it| it.checked_mul((*one).into()))
+        if let (Self::Short(dividend, _), Self::Short(divisor, _)) = (self, other)
+            && let Some(dividend) = pow10(more).and_then(|it| it.checked_mul((*dividend).into()))
         {
-            let by = i128::from(*by);
-            let (times, rest) = (one / by, one % by);
-            let is_up = 2 * rest.unsigned_abs() >= by.unsigned_abs();
-            let step = if (one < 0) == (by < 0) { 1 } else { -1 };
-            return Self::new(times + if is_up { step } else { 0 }, scale);
+            let divisor = i128::from(*divisor);
+            let (quotient, rest) = (dividend / divisor, dividend % divisor);
+            let round_up = 2 * rest.unsigned_abs() >= divisor.unsigned_abs();
+            let step = if (dividend < 0) == (divisor < 0) { 1 } else { -1 };
+            return Self::new(quotient + if round_up { step } else { 0 }, scale);
         }
-        let by = other.digits();
-        let (mut times, rest) = digits::divided(&digits::raised(&self.digits(), more), &by);
-        if digits::order(&digits::sum(&rest, &rest), &by).is_ge() {
-            times = digits::sum(&times, &[1]);
+        let divisor = other.digits();
+        let (mut quotient, rest) =
+            digits::div_rem(&digits::mul_pow10(&self.digits(), more), &divisor);
+        if digits::compare(&digits::sum(&rest, &rest), &divisor).is_ge() {
+            quotient = digits::sum(&quotient, &[1]);
         }
-        Self::made(self.is_negative() != other.is_negative(), times, scale)
+        Self::from_digits(self.is_negative() != other.is_negative(), quotient, scale)
     }
 
     /// `other` must be nonzero.
-    pub(super) fn rest(&self, other: &Self) -> Outcome<Self> {
-        if let Some((one, other, scale)) = self.level(other) {
-            return Self::new(one % other, scale);
+    pub(super) fn remainder(&self, other: &Self) -> SqlResult<Self> {
+        if let Some((dividend, other, scale)) = self.align(other) {
+            return Self::new(dividend % other, scale);
         }
-        let (one, by, scale) = self.level_digits(other);
-        Self::made(self.is_negative(), digits::divided(&one, &by).1, scale)
+        let (dividend, divisor, scale) = self.align_digits(other);
+        Self::from_digits(self.is_negative(), digits::div_rem(&dividend, &divisor).1, scale)
     }
 }

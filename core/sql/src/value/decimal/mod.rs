@@ -8,11 +8,11 @@ mod divide;
 mod round;
 mod text;
 
-pub use round::Toward;
+pub use round::RoundingMode;
 
-use crate::limit;
-use crate::operator::Infix;
-use crate::problem::{Outcome, Problem};
+use crate::error::{SqlError, SqlResult};
+use crate::limits;
+use crate::operator::BinaryOp;
 use alloc::borrow::Cow;
 use alloc::format;
 use alloc::rc::Rc;
@@ -33,13 +33,15 @@ pub struct Long {
     scale: u16,
 }
 
-fn ten(power: usize) -> Option<i128> {
+fn pow10(power: usize) -> Option<i128> {
     10_i128.checked_pow(u32::try_from(power).ok()?)
 }
 
-fn beyond() -> Problem {
-    let most = limit::DIGITS;
-    Problem::new(format!("this number has more than {most} digits before or behind its point"))
+fn overflow_error() -> SqlError {
+    let max_digits = limits::MAX_NUMERIC_DIGITS;
+    SqlError::new(format!(
+        "this number has more than {max_digits} digits before or behind its point"
+    ))
 }
 
 impl From<i64> for Decimal {
@@ -49,24 +51,24 @@ impl From<i64> for Decimal {
 }
 
 impl Decimal {
-    pub fn new(parts: i128, scale: usize) -> Outcome<Self> {
-        match (i64::try_from(parts), u16::try_from(scale)) {
-            (Ok(parts), Ok(scale)) if usize::from(scale) <= limit::DIGITS => {
-                Ok(Self::Short(parts, scale))
+    pub fn new(mantissa: i128, scale: usize) -> SqlResult<Self> {
+        match (i64::try_from(mantissa), u16::try_from(scale)) {
+            (Ok(mantissa), Ok(scale)) if usize::from(scale) <= limits::MAX_NUMERIC_DIGITS => {
+                Ok(Self::Short(mantissa, scale))
             }
-            _ => Self::made(parts < 0, digits::of(parts.unsigned_abs()), scale),
+            _ => Self::from_digits(mantissa < 0, digits::from_u128(mantissa.unsigned_abs()), scale),
         }
     }
 
-    fn made(negative: bool, digits: Digits, scale: usize) -> Outcome<Self> {
-        let before = digits::length(&digits).saturating_sub(scale);
-        if scale > limit::DIGITS || before > limit::DIGITS {
-            return Err(beyond());
+    fn from_digits(negative: bool, digits: Digits, scale: usize) -> SqlResult<Self> {
+        let before = digits::digit_count(&digits).saturating_sub(scale);
+        if scale > limits::MAX_NUMERIC_DIGITS || before > limits::MAX_NUMERIC_DIGITS {
+            return Err(overflow_error());
         }
-        let size = digits::short(&digits).and_then(|it| i128::try_from(it).ok());
-        let parts = size.and_then(|it| i64::try_from(if negative { -it } else { it }).ok());
-        Ok(match parts {
-            Some(parts) => Self::Short(parts, scale as u16),
+        let magnitude = digits::to_u128(&digits).and_then(|it| i128::try_from(it).ok());
+        let mantissa = magnitude.and_then(|it| i64::try_from(if negative { -it } else { it }).ok());
+        Ok(match mantissa {
+            Some(mantissa) => Self::Short(mantissa, scale as u16),
             None => Self::Long(Rc::new(Long { negative, digits, scale: scale as u16 })),
         })
     }
@@ -82,7 +84,7 @@ impl Decimal {
     #[must_use]
     pub fn is_negative(&self) -> bool {
         match self {
-            Self::Short(parts, _) => *parts < 0,
+            Self::Short(mantissa, _) => *mantissa < 0,
             Self::Long(long) => long.negative,
         }
     }
@@ -94,17 +96,21 @@ impl Decimal {
 
     fn digits(&self) -> Cow<'_, [u32]> {
         match self {
-            Self::Short(parts, _) => Cow::Owned(digits::of(parts.unsigned_abs().into())),
+            Self::Short(mantissa, _) => {
+                Cow::Owned(digits::from_u128(mantissa.unsigned_abs().into()))
+            }
             Self::Long(long) => Cow::Borrowed(&long.digits),
         }
     }
 
     /// PostgreSQL's storage size: a header plus two bytes per four digits.
     #[must_use]
-    pub fn bytes(&self) -> u64 {
+    pub fn size_bytes(&self) -> u64 {
         let count = match self {
-            Self::Short(parts, _) => parts.unsigned_abs().checked_ilog10().map_or(0, |it| it + 1),
-            Self::Long(long) => digits::length(&long.digits) as u32,
+            Self::Short(mantissa, _) => {
+                mantissa.unsigned_abs().checked_ilog10().map_or(0, |it| it + 1)
+            }
+            Self::Long(long) => digits::digit_count(&long.digits) as u32,
         };
         3 + 2 * u64::from(count.div_ceil(4))
     }
@@ -112,7 +118,7 @@ impl Decimal {
     #[must_use]
     pub fn negated(&self) -> Self {
         match self {
-            Self::Short(parts, scale) if *parts != i64::MIN => Self::Short(-parts, *scale),
+            Self::Short(mantissa, scale) if *mantissa != i64::MIN => Self::Short(-mantissa, *scale),
             _ => {
                 let (negative, digits) = (!self.is_negative(), self.digits().into_owned());
                 Self::Long(Rc::new(Long { negative, digits, scale: self.scale() as u16 }))
@@ -121,76 +127,82 @@ impl Decimal {
     }
 
     /// Arithmetic operators only. A divisor must be nonzero.
-    pub fn operate(infix: Infix, one: &Self, other: &Self) -> Outcome<Self> {
+    pub fn binary_op(infix: BinaryOp, one: &Self, other: &Self) -> SqlResult<Self> {
         match infix {
-            Infix::Add => one.plus(other),
-            Infix::Subtract => one.plus(&other.negated()),
-            Infix::Multiply => one.times(other),
-            Infix::Divide => one.over(other),
-            Infix::Modulo => one.rest(other),
-            _ => Err(Problem::new(format!("{} takes whole numbers", infix.sign()))),
+            BinaryOp::Add => one.try_add(other),
+            BinaryOp::Subtract => one.try_add(&other.negated()),
+            BinaryOp::Multiply => one.try_mul(other),
+            BinaryOp::Divide => one.divide(other),
+            BinaryOp::Modulo => one.remainder(other),
+            _ => Err(SqlError::new(format!("{} takes whole numbers", infix.symbol()))),
         }
     }
 
     /// Both mantissas at the larger scale, if they fit in 128 bits.
-    fn level(&self, other: &Self) -> Option<(i128, i128, usize)> {
+    fn align(&self, other: &Self) -> Option<(i128, i128, usize)> {
         let (Self::Short(one, scale), Self::Short(other, next)) = (self, other) else {
             return None;
         };
         let (one, other) = (i128::from(*one), i128::from(*other));
-        let finest = usize::from(*scale.max(next));
+        let max_scale = usize::from(*scale.max(next));
         if scale == next {
-            return Some((one, other, finest));
+            return Some((one, other, max_scale));
         }
-        let raised = |parts: i128, scale: u16| parts.checked_mul(ten(finest - usize::from(scale))?);
-        Some((raised(one, *scale)?, raised(other, *next)?, finest))
+        let rescale = |mantissa: i128, scale: u16| {
+            mantissa.checked_mul(pow10(max_scale - usize::from(scale))?)
+        };
+        Some((rescale(one, *scale)?, rescale(other, *next)?, max_scale))
     }
 
-    fn level_digits(&self, other: &Self) -> (Digits, Digits, usize) {
-        let finest = self.scale().max(other.scale());
-        let raised = |it: &Self| digits::raised(&it.digits(), finest - it.scale());
-        (raised(self), raised(other), finest)
+    fn align_digits(&self, other: &Self) -> (Digits, Digits, usize) {
+        let max_scale = self.scale().max(other.scale());
+        let rescale = |it: &Self| digits::mul_pow10(&it.digits(), max_scale - it.scale());
+        (rescale(self), rescale(other), max_scale)
     }
 
-    pub fn plus(&self, other: &Self) -> Outcome<Self> {
-        if let Some((one, other, scale)) = self.level(other)
+    pub fn try_add(&self, other: &Self) -> SqlResult<Self> {
+        if let Some((one, other, scale)) = self.align(other)
             && let Some(sum) = one.checked_add(other)
         {
             return Self::new(sum, scale);
         }
-        let (size, more, scale) = self.level_digits(other);
-        let (negative, turned) = (self.is_negative(), other.is_negative());
-        if negative == turned {
-            return Self::made(negative, digits::sum(&size, &more), scale);
+        let (magnitude, other_magnitude, scale) = self.align_digits(other);
+        let (negative, other_negative) = (self.is_negative(), other.is_negative());
+        if negative == other_negative {
+            return Self::from_digits(negative, digits::sum(&magnitude, &other_magnitude), scale);
         }
-        if digits::order(&size, &more).is_lt() {
-            return Self::made(turned, digits::difference(&more, &size), scale);
+        if digits::compare(&magnitude, &other_magnitude).is_lt() {
+            return Self::from_digits(
+                other_negative,
+                digits::difference(&other_magnitude, &magnitude),
+                scale,
+            );
         }
-        Self::made(negative, digits::difference(&size, &more), scale)
+        Self::from_digits(negative, digits::difference(&magnitude, &other_magnitude), scale)
     }
 
-    fn times(&self, other: &Self) -> Outcome<Self> {
+    fn try_mul(&self, other: &Self) -> SqlResult<Self> {
         let scale = self.scale() + other.scale();
         if let (Self::Short(one, _), Self::Short(other, _)) = (self, other) {
             return Self::new(i128::from(*one) * i128::from(*other), scale);
         }
-        let size = digits::product(&self.digits(), &other.digits());
-        Self::made(self.is_negative() != other.is_negative(), size, scale)
+        let magnitude = digits::product(&self.digits(), &other.digits());
+        Self::from_digits(self.is_negative() != other.is_negative(), magnitude, scale)
     }
 }
 
 impl Ord for Decimal {
     /// Compares numerically: 1.0 equals 1.00.
     fn cmp(&self, other: &Self) -> Ordering {
-        if let Some((one, other, _)) = self.level(other) {
+        if let Some((one, other, _)) = self.align(other) {
             return one.cmp(&other);
         }
         match (self.is_negative(), other.is_negative()) {
             (true, false) => Ordering::Less,
             (false, true) => Ordering::Greater,
             (negative, _) => {
-                let (one, other, _) = self.level_digits(other);
-                let order = digits::order(&one, &other);
+                let (one, other, _) = self.align_digits(other);
+                let order = digits::compare(&one, &other);
                 if negative { order.reverse() } else { order }
             }
         }

@@ -1,80 +1,87 @@
 //! Decimal rounding.
 
-use super::{Decimal, digits, ten};
-use crate::problem::{Outcome, Problem};
+use super::{Decimal, digits, pow10};
+use crate::error::{SqlError, SqlResult};
 use alloc::format;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Toward {
+pub enum RoundingMode {
     /// Ties round away from zero.
     Nearest,
     Zero,
-    Greater,
-    Lesser,
+    Ceiling,
+    Floor,
 }
 
 impl Decimal {
     /// Rounds to `to` decimal places; negative values round left of the point.
-    pub fn rounded(&self, to: i64, toward: Toward) -> Outcome<Self> {
+    pub fn rounded(&self, to: i64, mode: RoundingMode) -> SqlResult<Self> {
         let scale = usize::try_from(to).unwrap_or(0);
-        let fewer = self.scale() as i64 - to;
-        if fewer <= 0 {
+        let dropped = self.scale() as i64 - to;
+        if dropped <= 0 {
             let more = scale - self.scale();
-            if let (Self::Short(parts, _), Some(ten)) = (self, ten(more))
-                && let Some(parts) = ten.checked_mul((*parts).into())
+            if let (Self::Short(mantissa, _), Some(ten)) = (self, pow10(more))
+                && let Some(mantissa) = ten.checked_mul((*mantissa).into())
             {
-                return Self::new(parts, scale);
+                return Self::new(mantissa, scale);
             }
-            return Self::made(self.is_negative(), digits::raised(&self.digits(), more), scale);
+            return Self::from_digits(
+                self.is_negative(),
+                digits::mul_pow10(&self.digits(), more),
+                scale,
+            );
         }
         // Dropping more digits than exist always leaves less than half, so cap the divisor.
-        let length = digits::length(&self.digits()) as i64;
-        let one = digits::raised(&[1], fewer.min(length + 1) as usize);
-        let (mut kept, rest) = digits::divided(&self.digits(), &one);
-        let is_up = match toward {
-            Toward::Nearest => digits::order(&digits::sum(&rest, &rest), &one).is_ge(),
-            Toward::Zero => false,
-            Toward::Greater => !rest.is_empty() && !self.is_negative(),
-            Toward::Lesser => !rest.is_empty() && self.is_negative(),
+        let length = digits::digit_count(&self.digits()) as i64;
+        let divisor = digits::mul_pow10(&[1], dropped.min(length + 1) as usize);
+        let (mut quotient, remainder) = digits::div_rem(&self.digits(), &divisor);
+        let round_up = match mode {
+            RoundingMode::Nearest => {
+                digits::compare(&digits::sum(&remainder, &remainder), &divisor).is_ge()
+            }
+            RoundingMode::Zero => false,
+            RoundingMode::Ceiling => !remainder.is_empty() && !self.is_negative(),
+            RoundingMode::Floor => !remainder.is_empty() && self.is_negative(),
         };
-        if is_up {
-            kept = digits::sum(&kept, &[1]);
+        if round_up {
+            quotient = digits::sum(&quotient, &[1]);
         }
         let zeros = usize::try_from(-to).unwrap_or(0);
-        if kept.is_empty() {
+        if quotient.is_empty() {
             return Ok(Self::Short(0, scale as u16));
         }
-        Self::made(self.is_negative(), digits::raised(&kept, zeros), scale)
+        Self::from_digits(self.is_negative(), digits::mul_pow10(&quotient, zeros), scale)
     }
 
     /// Coerces to `NUMERIC(precision, scale)`.
-    pub fn fitted(&self, precision: u16, scale: i16) -> Outcome<Self> {
-        let fit = self.rounded(scale.into(), Toward::Nearest)?;
-        let before = digits::length(&fit.digits()) as i64 - fit.scale() as i64;
-        let most = i64::from(precision) - i64::from(scale);
-        if !fit.is_zero() && before > most {
+    pub fn fit_precision(&self, precision: u16, scale: i16) -> SqlResult<Self> {
+        let fit = self.rounded(scale.into(), RoundingMode::Nearest)?;
+        let integer_digits = digits::digit_count(&fit.digits()) as i64 - fit.scale() as i64;
+        let max_integer_digits = i64::from(precision) - i64::from(scale);
+        if !fit.is_zero() && integer_digits > max_integer_digits {
             let message = format!("{self} does not fit into NUMERIC({precision}, {scale})");
-            return Err(Problem::new(message)
-                .hint(format!("it holds what is less than 10 to the power of {most}")));
+            return Err(SqlError::new(message).hint(format!(
+                "it holds what is less than 10 to the power of {max_integer_digits}"
+            )));
         }
         Ok(fit)
     }
 
     #[must_use]
-    pub fn as_whole(&self) -> Option<i64> {
-        let Self::Short(parts, scale) = self else {
-            return self.whole().filter(|it| *self == Self::from(*it));
+    pub fn to_i64_exact(&self) -> Option<i64> {
+        let Self::Short(mantissa, scale) = self else {
+            return self.round_to_i64().filter(|it| *self == Self::from(*it));
         };
-        let one = 10_i64.checked_pow(u32::from(*scale));
-        match one {
-            Some(one) => (parts % one == 0).then(|| parts / one),
-            None => (*parts == 0).then_some(0),
+        let divisor = 10_i64.checked_pow(u32::from(*scale));
+        match divisor {
+            Some(divisor) => (mantissa % divisor == 0).then(|| mantissa / divisor),
+            None => (*mantissa == 0).then_some(0),
         }
     }
 
     #[must_use]
-    pub fn whole(&self) -> Option<i64> {
-        match self.rounded(0, Toward::Nearest) {
+    pub fn round_to_i64(&self) -> Option<i64> {
+        match self.rounded(0, RoundingMode::Nearest) {
             Ok(Self::Short(number, _)) => Some(number),
             _ => None,
         }

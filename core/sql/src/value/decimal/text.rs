@@ -1,8 +1,8 @@
 //! Conversions between decimals, strings and doubles.
 
-use super::{Decimal, beyond, digits};
-use crate::limit;
-use crate::problem::Outcome;
+use super::{Decimal, digits, overflow_error};
+use crate::error::SqlResult;
+use crate::limits;
 use alloc::format;
 use alloc::string::String;
 use core::fmt;
@@ -10,7 +10,7 @@ use core::fmt;
 impl fmt::Display for Decimal {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scale = self.scale();
-        let digits = digits::text(&self.digits());
+        let digits = digits::to_text(&self.digits());
         let (whole, rest) = digits.split_at(digits.len().saturating_sub(scale));
         let sign = if self.is_negative() { "-" } else { "" };
         write!(out, "{sign}{}", if whole.is_empty() { "0" } else { whole })?;
@@ -20,69 +20,69 @@ impl fmt::Display for Decimal {
 
 impl Decimal {
     /// Returns `None` for invalid syntax and an error on overflow.
-    pub fn read(text: &str) -> Outcome<Option<Self>> {
+    pub fn parse(text: &str) -> SqlResult<Option<Self>> {
         let text = text.trim();
-        let (negative, size) = match text.as_bytes().first() {
+        let (negative, magnitude) = match text.as_bytes().first() {
             Some(b'-') => (true, &text[1..]),
             Some(b'+') => (false, &text[1..]),
             _ => (false, text),
         };
-        let (mantissa, power) = match size.split_once(['e', 'E']) {
-            Some((mantissa, power)) => (mantissa, Some(power)),
-            None => (size, None),
+        let (mantissa, exponent) = match magnitude.split_once(['e', 'E']) {
+            Some((mantissa, exponent)) => (mantissa, Some(exponent)),
+            None => (magnitude, None),
         };
-        let (whole, part) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+        let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
         let is_digits = |text: &str| text.bytes().all(|it| it.is_ascii_digit());
-        if whole.len() + part.len() == 0 || !is_digits(whole) || !is_digits(part) {
+        if whole.len() + fraction.len() == 0 || !is_digits(whole) || !is_digits(fraction) {
             return Ok(None);
         }
-        let power = match power {
+        let exponent = match exponent {
             None => 0,
-            Some(power) => {
-                let size = power.strip_prefix(['+', '-']).unwrap_or(power);
-                if size.is_empty() || !is_digits(size) {
+            Some(exponent) => {
+                let magnitude = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
+                if magnitude.is_empty() || !is_digits(magnitude) {
                     return Ok(None);
                 }
-                power.parse::<i32>().map_err(|_| beyond())?
+                exponent.parse::<i32>().map_err(|_| overflow_error())?
             }
         };
         let whole = whole.trim_start_matches('0');
-        let scale = part.len() as i64 - i64::from(power);
-        let most = limit::DIGITS as i64;
-        let digits = whole.len() as i64 + part.len() as i64;
-        if digits > 3 * most || scale.abs() > 2 * most {
-            return Err(beyond());
+        let scale = fraction.len() as i64 - i64::from(exponent);
+        let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
+        let digits = whole.len() as i64 + fraction.len() as i64;
+        if digits > 3 * max_digits || scale.abs() > 2 * max_digits {
+            return Err(overflow_error());
         }
-        let mut size = digits::read(&format!("{whole}{part}"));
+        let mut magnitude = digits::parse(&format!("{whole}{fraction}"));
         if scale < 0 {
-            size = digits::raised(&size, scale.unsigned_abs() as usize);
+            magnitude = digits::mul_pow10(&magnitude, scale.unsigned_abs() as usize);
         }
-        Self::made(negative, size, usize::try_from(scale).unwrap_or(0)).map(Some)
+        Self::from_digits(negative, magnitude, usize::try_from(scale).unwrap_or(0)).map(Some)
     }
 
     /// The nearest double, possibly infinite.
     #[must_use]
-    pub fn real(&self) -> f64 {
+    pub fn to_f64(&self) -> f64 {
         // Both operands are exact, so the quotient is correctly rounded.
-        if let Self::Short(parts, scale @ ..=22) = self
-            && parts.unsigned_abs() < 1 << 53
+        if let Self::Short(mantissa, scale @ ..=22) = self
+            && mantissa.unsigned_abs() < 1 << 53
         {
-            return *parts as f64 / (0..*scale).fold(1.0, |all, _| all * 10.0);
+            return *mantissa as f64 / (0..*scale).fold(1.0, |all, _| all * 10.0);
         }
         let sign = if self.is_negative() { "-" } else { "" };
-        let digits = digits::text(&self.digits());
+        let digits = digits::to_text(&self.digits());
         format!("{sign}{digits}e-{}", self.scale()).parse().unwrap_or(0.0)
     }
 
     /// Keeps 15 significant digits, as PostgreSQL does. `None` unless finite.
     #[must_use]
-    pub fn of_real(number: f64) -> Option<Self> {
+    pub fn from_f64(number: f64) -> Option<Self> {
         if !number.is_finite() {
             return None;
         }
-        let said: String = format!("{number:.14e}");
-        let (digits, power) = said.split_once('e')?;
+        let scientific: String = format!("{number:.14e}");
+        let (digits, exponent) = scientific.split_once('e')?;
         let digits = digits.trim_end_matches('0').trim_end_matches('.');
-        Self::read(&format!("{digits}e{power}")).ok().flatten()
+        Self::parse(&format!("{digits}e{exponent}")).ok().flatten()
     }
 }

@@ -4,56 +4,60 @@
 //! and only then are pages overwritten in place. As with InnoDB's doublewrite buffer, recovery
 //! repairs torn or missing page writes from the journal.
 
-use super::super::files::{Change, Place};
-use super::page::TreeRoot;
+use super::super::files::{BlockAddr, FileChange};
+use super::page::Superblock;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 /// Bounded so that foreground I/O can interleave.
-const STRETCH: usize = 16;
+const PAGES_PER_IO: usize = 16;
 
 #[derive(Clone, Debug)]
-pub enum Step {
+pub enum CheckpointStep {
     /// Journal or in-place page writes.
-    Pages(Vec<Change>),
-    Root(TreeRoot),
+    Pages(Vec<FileChange>),
+    Root(Superblock),
 }
 
 #[derive(Clone, Debug)]
 pub struct Checkpoint {
     pub pages: u32,
-    pub all: u32,
-    steps: VecDeque<Step>,
+    pub total_steps: u32,
+    steps: VecDeque<CheckpointStep>,
 }
 
 impl Checkpoint {
     /// Without a journal (a planted bug), in-place writes precede the superblock.
     #[must_use]
-    pub fn new(pages: &[Change], root: TreeRoot) -> Self {
+    pub fn new(pages: &[FileChange], root: Superblock) -> Self {
         let mut steps = VecDeque::new();
         let count = pages.len() as u32;
         if let Some(file) = root.journal {
             let copies = pages.iter().zip(0..).filter_map(|(change, block)| match change {
-                Change::Write(_, page) => Some(Change::Write(Place { file, block }, page.clone())),
-                Change::Remove(_) => None,
+                FileChange::Write(_, page) => {
+                    Some(FileChange::Write(BlockAddr { file, block }, page.clone()))
+                }
+                FileChange::Remove(_) => None,
             });
-            let copies: Vec<Change> = copies.collect();
-            steps.extend(copies.chunks(STRETCH).map(|chunk| Step::Pages(chunk.to_vec())));
-            steps.push_back(Step::Root(root));
+            let copies: Vec<FileChange> = copies.collect();
+            steps.extend(
+                copies.chunks(PAGES_PER_IO).map(|chunk| CheckpointStep::Pages(chunk.to_vec())),
+            );
+            steps.push_back(CheckpointStep::Root(root));
         }
-        steps.extend(pages.chunks(STRETCH).map(|chunk| Step::Pages(chunk.to_vec())));
+        steps.extend(pages.chunks(PAGES_PER_IO).map(|chunk| CheckpointStep::Pages(chunk.to_vec())));
         if root.journal.is_none() {
-            steps.push_back(Step::Root(root));
+            steps.push_back(CheckpointStep::Root(root));
         }
-        Self { pages: count, all: steps.len() as u32, steps }
+        Self { pages: count, total_steps: steps.len() as u32, steps }
     }
 
-    pub fn step(&mut self) -> Option<Step> {
+    pub fn next_step(&mut self) -> Option<CheckpointStep> {
         self.steps.pop_front()
     }
 
     #[must_use]
-    pub fn left(&self) -> u32 {
+    pub fn remaining_steps(&self) -> u32 {
         self.steps.len() as u32
     }
 }

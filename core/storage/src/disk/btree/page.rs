@@ -8,10 +8,10 @@ pub type PageId = u32;
 
 /// How many bytes a child takes in its parent.
 const CHILD_BYTES: usize = 24;
-const HEAD: u64 = 32;
+const HEADER_BYTES: u64 = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum PageKind {
     /// Entries in the order of their keys.
     Leaf(Vec<Entry>),
     /// Children with their inclusive lower bounds.
@@ -28,17 +28,17 @@ pub struct Page {
     /// Inclusive upper fence key.
     pub high: Key,
     /// On-disk size in bytes.
-    pub room: u32,
-    pub kind: Kind,
+    pub size: u32,
+    pub kind: PageKind,
 }
 
 /// The starting point of recovery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct TreeRoot {
+pub struct Superblock {
     /// Checkpoint number; recovery uses the highest.
     pub number: u32,
-    pub top: PageId,
-    pub next: PageId,
+    pub root_page: PageId,
+    pub next_page: PageId,
     /// The first file of the log that is still needed.
     pub log: u32,
     /// Highest sequence number covered by the checkpoint.
@@ -50,34 +50,35 @@ pub struct TreeRoot {
 impl Page {
     /// An empty leaf.
     #[must_use]
-    pub fn leaf(id: PageId, (low, high): (Key, Key), room: u32) -> Self {
-        Self { id, height: 0, low, high, room, kind: Kind::Leaf(Vec::new()) }
+    pub fn leaf(id: PageId, (low, high): (Key, Key), size: u32) -> Self {
+        Self { id, height: 0, low, high, size, kind: PageKind::Leaf(Vec::new()) }
     }
 
     #[must_use]
-    pub fn used(&self) -> u64 {
-        HEAD + match &self.kind {
-            Kind::Leaf(entries) => entry::bytes(entries),
-            Kind::Inner(children) => (children.len() * CHILD_BYTES) as u64,
-        }
+    pub fn used_bytes(&self) -> u64 {
+        HEADER_BYTES
+            + match &self.kind {
+                PageKind::Leaf(entries) => entry::bytes(entries),
+                PageKind::Inner(children) => (children.len() * CHILD_BYTES) as u64,
+            }
     }
 
     #[must_use]
-    pub fn is_over(&self) -> bool {
+    pub fn needs_split(&self) -> bool {
         let count = match &self.kind {
-            Kind::Leaf(entries) => entries.len(),
-            Kind::Inner(children) => children.len(),
+            PageKind::Leaf(entries) => entries.len(),
+            PageKind::Inner(children) => children.len(),
         };
-        count > 1 && self.used() > u64::from(self.room)
+        count > 1 && self.used_bytes() > u64::from(self.size)
     }
 
     /// The child covering `key` and its key range, given this page's range.
     #[must_use]
     pub fn child(&self, key: Key, (_, high): (Key, Key)) -> Option<(PageId, (Key, Key))> {
-        let Kind::Inner(children) = &self.kind else { return None };
-        let behind = children.partition_point(|(low, _)| *low <= key).max(1);
-        let (low, id) = *children.get(behind - 1)?;
-        let high = children.get(behind).map_or(high, |(next, _)| next.saturating_sub(1));
+        let PageKind::Inner(children) = &self.kind else { return None };
+        let upper = children.partition_point(|(low, _)| *low <= key).max(1);
+        let (low, id) = *children.get(upper - 1)?;
+        let high = children.get(upper).map_or(high, |(next, _)| next.saturating_sub(1));
         Some((id, (low, high)))
     }
 
@@ -85,18 +86,18 @@ impl Page {
     /// leave full pages.
     #[must_use]
     pub fn split(&mut self, id: PageId, at_end: bool) -> Self {
-        let cut = |count: usize| if at_end { count - 1 } else { count / 2 };
+        let split_point = |count: usize| if at_end { count - 1 } else { count / 2 };
         let (low, kind) = match &mut self.kind {
-            Kind::Leaf(entries) => {
-                let rest = entries.split_off(cut(entries.len()));
-                (rest.first().map_or(self.high, |entry| entry.key), Kind::Leaf(rest))
+            PageKind::Leaf(entries) => {
+                let rest = entries.split_off(split_point(entries.len()));
+                (rest.first().map_or(self.high, |entry| entry.key), PageKind::Leaf(rest))
             }
-            Kind::Inner(children) => {
-                let rest = children.split_off(cut(children.len()));
-                (rest.first().map_or(self.high, |(low, _)| *low), Kind::Inner(rest))
+            PageKind::Inner(children) => {
+                let rest = children.split_off(split_point(children.len()));
+                (rest.first().map_or(self.high, |(low, _)| *low), PageKind::Inner(rest))
             }
         };
         let high = core::mem::replace(&mut self.high, low.saturating_sub(1));
-        Self { id, height: self.height, low, high, room: self.room, kind }
+        Self { id, height: self.height, low, high, size: self.size, kind }
     }
 }

@@ -4,31 +4,31 @@ use super::super::entry::Key;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Bloom {
+pub struct BloomFilter {
     words: Vec<u64>,
     probes: u32,
 }
 
-fn spread(key: Key) -> u64 {
+fn hash_key(key: Key) -> u64 {
     let mut bits = key.wrapping_add(0x9e37_79b9_7f4a_7c15);
     bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     bits ^ (bits >> 31)
 }
 
-impl Bloom {
+impl BloomFilter {
     /// With 0 bits per key the filter matches everything.
     #[must_use]
-    pub fn new(keys: impl ExactSizeIterator<Item = Key>, bits: u32) -> Self {
-        if bits == 0 {
+    pub fn new(keys: impl ExactSizeIterator<Item = Key>, bits_per_key: u32) -> Self {
+        if bits_per_key == 0 {
             return Self::default();
         }
-        let words = (keys.len() as u64 * u64::from(bits)).div_ceil(64).max(1);
+        let words = (keys.len() as u64 * u64::from(bits_per_key)).div_ceil(64).max(1);
         // The optimal probe count is ln 2 times the bits per key.
-        let probes = (bits * 69 / 100).clamp(1, 16);
+        let probes = (bits_per_key * 69 / 100).clamp(1, 16);
         let mut bloom = Self { words: alloc::vec![0; words as usize], probes };
         for key in keys {
-            for bit in bloom.places(key) {
+            for bit in bloom.bit_positions(key) {
                 bloom.words[(bit / 64) as usize] |= 1 << (bit % 64);
             }
         }
@@ -36,18 +36,18 @@ impl Bloom {
     }
 
     /// Double hashing (Kirsch and Mitzenmacher, 2006).
-    fn places(&self, key: Key) -> impl Iterator<Item = u64> + use<> {
-        let (hash, all) = (spread(key), self.words.len() as u64 * 64);
+    fn bit_positions(&self, key: Key) -> impl Iterator<Item = u64> + use<> {
+        let (hash, bit_count) = (hash_key(key), self.words.len() as u64 * 64);
         let (first, step) = (hash & 0xffff_ffff, hash >> 32 | 1);
-        (0..u64::from(self.probes)).map(move |probe| (first + probe * step) % all.max(1))
+        (0..u64::from(self.probes)).map(move |probe| (first + probe * step) % bit_count.max(1))
     }
 
     #[must_use]
-    pub fn may_have(&self, key: Key) -> bool {
+    pub fn may_contain(&self, key: Key) -> bool {
         let has = |bit: u64| {
             self.words.get((bit / 64) as usize).is_none_or(|it| it >> (bit % 64) & 1 == 1)
         };
-        self.places(key).all(has)
+        self.bit_positions(key).all(has)
     }
 
     #[must_use]

@@ -1,140 +1,153 @@
 //! Incremental flush and compaction jobs: read the inputs, merge, write SSTables, write the
 //! manifest, delete the inputs.
 
-use super::super::engine::Mistakes;
-use super::super::entry::{Entry, newest};
-use super::super::files::{Block, Change, Place, Read};
-use super::Setting;
-use super::levels::{Levels, Pick, Run};
-use super::table::Table;
+use super::super::engine::StorageBugs;
+use super::super::entry::{Entry, sort_and_keep_newest};
+use super::super::files::{Block, BlockAddr, BlockRead, FileChange};
+use super::LsmConfig;
+use super::levels::{CompactionPlan, Levels, SortedRun};
+use super::table::SsTable;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 /// Bounded so that foreground I/O can interleave.
-const STRETCH: u32 = 16;
+const BLOCKS_PER_IO: u32 = 16;
 
 #[derive(Clone, Debug)]
 pub struct Job {
     /// `None` for a flush.
-    pub pick: Option<Pick>,
-    pub output: Run,
+    pub plan: Option<CompactionPlan>,
+    pub output: SortedRun,
     /// For a flush, the first WAL segment still needed afterwards.
     pub log: Option<u32>,
     /// An I/O is in flight.
     pub busy: bool,
     /// A durable manifest references the output.
-    pub listed: bool,
+    pub installed: bool,
     /// Bytes to read plus bytes to write.
-    pub all: u64,
-    pub done: u64,
-    reads: VecDeque<Read>,
-    read: Vec<Entry>,
-    chunks: VecDeque<Vec<Change>>,
+    pub total_bytes: u64,
+    pub done_bytes: u64,
+    reads: VecDeque<BlockRead>,
+    input_entries: Vec<Entry>,
+    chunks: VecDeque<Vec<FileChange>>,
 }
 
 impl Job {
-    fn new(pick: Option<Pick>, log: Option<u32>) -> Self {
-        let (output, read) = (Run::new(), Vec::new());
+    fn new(plan: Option<CompactionPlan>, log: Option<u32>) -> Self {
+        let (output, input_entries) = (SortedRun::new(), Vec::new());
         let (reads, chunks) = (VecDeque::new(), VecDeque::new());
-        Self { pick, output, log, busy: false, listed: false, all: 0, done: 0, reads, read, chunks }
+        Self {
+            plan,
+            output,
+            log,
+            busy: false,
+            installed: false,
+            total_bytes: 0,
+            done_bytes: 0,
+            reads,
+            input_entries,
+            chunks,
+        }
     }
 
     /// Flushes a memtable whose WAL ends before segment `log`.
     pub fn flush(
         entries: &[Entry],
         log: u32,
-        set: (&Setting, Mistakes),
-        file: &mut impl FnMut() -> u32,
+        options: (&LsmConfig, StorageBugs),
+        next_file: &mut impl FnMut() -> u32,
     ) -> Self {
         let mut job = Self::new(None, Some(log));
-        job.build(entries, set, file);
+        job.build(entries, options, next_file);
         job
     }
 
-    pub fn merge(pick: Pick) -> Self {
+    pub fn compaction(plan: CompactionPlan) -> Self {
         let mut reads = VecDeque::new();
-        let meets_nothing = pick.from > 0 && pick.inputs.len() == 1;
-        if meets_nothing && pick.inputs.iter().all(|table| table.tombstones == 0) {
+        let no_overlap = plan.from > 0 && plan.inputs.len() == 1;
+        if no_overlap && plan.inputs.iter().all(|table| table.tombstones == 0) {
             // Trivial move: the table changes level without a rewrite.
-            let output = pick.inputs.clone();
-            return Self { output, ..Self::new(Some(pick), None) };
+            let output = plan.inputs.clone();
+            return Self { output, ..Self::new(Some(plan), None) };
         }
-        let mut all = 0;
-        for table in &pick.inputs {
+        let mut total_bytes = 0;
+        for table in &plan.inputs {
             let blocks = table.index.len() as u32;
-            all += table.bytes;
-            for block in (0..blocks).step_by(STRETCH as usize) {
-                let count = STRETCH.min(blocks - block);
+            total_bytes += table.bytes;
+            for block in (0..blocks).step_by(BLOCKS_PER_IO as usize) {
+                let count = BLOCKS_PER_IO.min(blocks - block);
                 let bytes = table.bytes * u64::from(count) / u64::from(blocks.max(1));
-                let from = Place { file: table.file, block };
-                reads.push_back(Read { id: 0, from, count, bytes });
+                let from = BlockAddr { file: table.file, block };
+                reads.push_back(BlockRead { id: 0, from, count, bytes });
             }
         }
-        Self { reads, all: all * 2, ..Self::new(Some(pick), None) }
+        Self { reads, total_bytes: total_bytes * 2, ..Self::new(Some(plan), None) }
     }
 
     /// Splits entries into SSTables and queues their writes.
     fn build(
         &mut self,
         mut entries: &[Entry],
-        (setting, mistakes): (&Setting, Mistakes),
-        file: &mut impl FnMut() -> u32,
+        (config, bugs): (&LsmConfig, StorageBugs),
+        next_file: &mut impl FnMut() -> u32,
     ) {
         while !entries.is_empty() {
             let mut bytes = 0;
             let fits = |entry: &&Entry| {
                 bytes += entry.bytes();
                 // A flush always produces a single table.
-                self.pick.is_none() || bytes <= setting.memtable
+                self.plan.is_none() || bytes <= config.memtable
             };
             let count = entries.iter().take_while(fits).count().max(1);
-            let (own, rest) = entries.split_at(count);
-            let built = Table::build(file(), own, setting, mistakes.blind_filter);
+            let (table_entries, rest) = entries.split_at(count);
+            let built =
+                SsTable::build(next_file(), table_entries, config, bugs.filter_omits_tombstones);
             self.output.push(built.table);
-            for chunk in built.changes.chunks(STRETCH as usize) {
+            for chunk in built.changes.chunks(BLOCKS_PER_IO as usize) {
                 self.chunks.push_back(chunk.to_vec());
             }
             entries = rest;
         }
-        let bytes = |chunk: &Vec<Change>| chunk.iter().map(Change::bytes).sum::<u64>();
-        self.all = self.done + self.chunks.iter().map(bytes).sum::<u64>();
+        let bytes = |chunk: &Vec<FileChange>| chunk.iter().map(FileChange::bytes).sum::<u64>();
+        self.total_bytes = self.done_bytes + self.chunks.iter().map(bytes).sum::<u64>();
     }
 
-    pub fn next_read(&mut self) -> Option<Read> {
+    pub fn next_read(&mut self) -> Option<BlockRead> {
         self.reads.pop_front()
     }
 
     /// Buffers input blocks and merges them after the last read.
-    pub fn fetched(
+    pub fn on_read_complete(
         &mut self,
         blocks: &[Block],
         levels: &Levels,
-        set: (&Setting, Mistakes),
-        file: &mut impl FnMut() -> u32,
+        options: (&LsmConfig, StorageBugs),
+        next_file: &mut impl FnMut() -> u32,
     ) {
         for block in blocks {
             if let Block::Data(entries) = block {
-                self.done += block.bytes();
-                self.read.extend_from_slice(entries);
+                self.done_bytes += block.bytes();
+                self.input_entries.extend_from_slice(entries);
             }
         }
         if !self.reads.is_empty() {
             return;
         }
-        let mut entries = core::mem::take(&mut self.read);
-        newest(&mut entries);
-        if let Some(pick) = &self.pick {
-            let stays = |entry: &Entry| {
-                entry.len.is_some() || !set.1.early_drop && levels.lies_deeper(entry.key, pick)
+        let mut entries = core::mem::take(&mut self.input_entries);
+        sort_and_keep_newest(&mut entries);
+        if let Some(plan) = &self.plan {
+            let keep = |entry: &Entry| {
+                entry.len.is_some()
+                    || !options.1.early_tombstone_drop && levels.may_exist_below(entry.key, plan)
             };
-            entries.retain(stays);
+            entries.retain(keep);
         }
-        self.build(&entries, set, file);
+        self.build(&entries, options, next_file);
     }
 
-    pub fn next_write(&mut self) -> Option<Vec<Change>> {
+    pub fn next_write(&mut self) -> Option<Vec<FileChange>> {
         let chunk = self.chunks.pop_front()?;
-        self.done += chunk.iter().map(Change::bytes).sum::<u64>();
+        self.done_bytes += chunk.iter().map(FileChange::bytes).sum::<u64>();
         Some(chunk)
     }
 

@@ -5,37 +5,37 @@
 //! level merge into one run of the next.
 
 use super::super::entry::Key;
-use super::table::Table;
-use super::{Compaction, Setting};
+use super::table::SsTable;
+use super::{CompactionStyle, LsmConfig};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Non-overlapping SSTables in key order.
-pub type Run = Vec<Rc<Table>>;
+pub type SortedRun = Vec<Rc<SsTable>>;
 
 /// Number of level-0 runs that triggers a levelled compaction.
-pub const GATHER: usize = 4;
+pub const L0_COMPACTION_TRIGGER: usize = 4;
 
 /// All levels, from the newest to the oldest data.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Levels {
     /// The runs of each level, the newest one first.
-    pub runs: Vec<Vec<Run>>,
+    pub runs: Vec<Vec<SortedRun>>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Pick {
-    pub inputs: Vec<Rc<Table>>,
+pub struct CompactionPlan {
+    pub inputs: Vec<Rc<SsTable>>,
     /// Source level.
     pub from: usize,
 }
 
-fn bytes(run: &Run) -> u64 {
+fn bytes(run: &SortedRun) -> u64 {
     run.iter().map(|table| table.bytes).sum()
 }
 
 impl Levels {
-    pub fn tables(&self) -> impl Iterator<Item = &Rc<Table>> {
+    pub fn tables(&self) -> impl Iterator<Item = &Rc<SsTable>> {
         self.runs.iter().flatten().flatten()
     }
 
@@ -45,76 +45,82 @@ impl Levels {
     }
 
     #[must_use]
-    pub fn waiting(&self) -> usize {
+    pub fn l0_runs(&self) -> usize {
         self.runs.first().map_or(0, Vec::len)
     }
 
     /// Total bytes by which levels exceed their targets.
     #[must_use]
-    pub fn debt(&self, setting: &Setting) -> u64 {
-        let over = |(level, runs): (usize, &Vec<Run>)| match setting.compaction {
-            Compaction::Tiered => {
-                let whole = setting.fanout as usize;
-                runs.iter().rev().skip(whole - 1).map(bytes).sum()
+    pub fn compaction_debt(&self, config: &LsmConfig) -> u64 {
+        let over = |(level, runs): (usize, &Vec<SortedRun>)| match config.compaction {
+            CompactionStyle::Tiered => {
+                let fanout = config.fanout as usize;
+                runs.iter().rev().skip(fanout - 1).map(bytes).sum()
             }
-            Compaction::Levelled if level == 0 => {
-                runs.iter().rev().skip(GATHER - 1).map(bytes).sum()
+            CompactionStyle::Levelled if level == 0 => {
+                runs.iter().rev().skip(L0_COMPACTION_TRIGGER - 1).map(bytes).sum()
             }
-            Compaction::Levelled => self.bytes(level).saturating_sub(setting.limit(level)),
+            CompactionStyle::Levelled => {
+                self.bytes(level).saturating_sub(config.target_bytes(level))
+            }
         };
         self.runs.iter().enumerate().map(over).sum()
     }
 
     /// `cursors` holds one key per level, so that tables are picked round-robin.
     #[must_use]
-    pub fn pick(&self, setting: &Setting, turns: &mut Vec<Key>) -> Option<Pick> {
-        let whole = |from: usize| {
+    pub fn pick_compaction(
+        &self,
+        config: &LsmConfig,
+        cursors: &mut Vec<Key>,
+    ) -> Option<CompactionPlan> {
+        let whole_level = |from: usize| {
             let inputs = self.runs[from].iter().flatten().cloned().collect();
-            Pick { inputs, from }
+            CompactionPlan { inputs, from }
         };
-        match setting.compaction {
-            Compaction::Tiered => {
-                let full = |runs: &Vec<Run>| runs.len() >= setting.fanout as usize;
-                self.runs.iter().position(full).map(whole)
+        match config.compaction {
+            CompactionStyle::Tiered => {
+                let full = |runs: &Vec<SortedRun>| runs.len() >= config.fanout as usize;
+                self.runs.iter().position(full).map(whole_level)
             }
-            Compaction::Levelled if self.waiting() >= GATHER => {
-                let mut pick = whole(0);
-                self.add_met(&mut pick);
-                Some(pick)
+            CompactionStyle::Levelled if self.l0_runs() >= L0_COMPACTION_TRIGGER => {
+                let mut plan = whole_level(0);
+                self.add_overlapping(&mut plan);
+                Some(plan)
             }
-            Compaction::Levelled => {
-                let over = |level: &usize| self.bytes(*level) > setting.limit(*level);
+            CompactionStyle::Levelled => {
+                let over = |level: &usize| self.bytes(*level) > config.target_bytes(*level);
                 let from = (1..self.runs.len()).find(over)?;
-                turns.resize(turns.len().max(from + 1), 0);
+                cursors.resize(cursors.len().max(from + 1), 0);
                 let run = self.runs[from].first()?;
-                let next = run.iter().find(|table| table.first >= turns[from]);
+                let next = run.iter().find(|table| table.first_key >= cursors[from]);
                 let table = next.or_else(|| run.first())?.clone();
-                turns[from] = table.last.saturating_add(1);
-                let mut pick = Pick { inputs: Vec::from([table]), from };
-                self.add_met(&mut pick);
-                Some(pick)
+                cursors[from] = table.last_key.saturating_add(1);
+                let mut plan = CompactionPlan { inputs: Vec::from([table]), from };
+                self.add_overlapping(&mut plan);
+                Some(plan)
             }
         }
     }
 
-    fn add_met(&self, pick: &mut Pick) {
-        let first = pick.inputs.iter().map(|table| table.first).min().unwrap_or(0);
-        let last = pick.inputs.iter().map(|table| table.last).max().unwrap_or(0);
-        let below = self.runs.get(pick.from + 1).into_iter().flatten().flatten();
-        pick.inputs.extend(below.filter(|table| table.meets(first, last)).cloned());
+    fn add_overlapping(&self, plan: &mut CompactionPlan) {
+        let first = plan.inputs.iter().map(|table| table.first_key).min().unwrap_or(0);
+        let last = plan.inputs.iter().map(|table| table.last_key).max().unwrap_or(0);
+        let below = self.runs.get(plan.from + 1).into_iter().flatten().flatten();
+        plan.inputs.extend(below.filter(|table| table.overlaps(first, last)).cloned());
     }
 
     /// Whether a deeper table outside the plan may contain `key`, in which case its tombstone must
     /// stay.
     #[must_use]
-    pub fn lies_deeper(&self, key: Key, pick: &Pick) -> bool {
-        let deeper = self.runs.iter().skip(pick.from + 1).flatten().flatten();
-        let mut others = deeper.filter(|table| !pick.inputs.iter().any(|it| it.file == table.file));
-        others.any(|table| table.meets(key, key))
+    pub fn may_exist_below(&self, key: Key, plan: &CompactionPlan) -> bool {
+        let deeper = self.runs.iter().skip(plan.from + 1).flatten().flatten();
+        let mut others = deeper.filter(|table| !plan.inputs.iter().any(|it| it.file == table.file));
+        others.any(|table| table.overlaps(key, key))
     }
 
     /// Puts a run on top of level 0.
-    pub fn flush(&mut self, run: Run) {
+    pub fn apply_flush(&mut self, run: SortedRun) {
         if self.runs.is_empty() {
             self.runs.push(Vec::new());
         }
@@ -124,18 +130,23 @@ impl Levels {
     }
 
     /// Replaces the inputs with `output`, one level down.
-    pub fn merge(&mut self, pick: &Pick, output: Run, setting: &Setting) {
-        let to = pick.from + 1;
+    pub fn apply_compaction(
+        &mut self,
+        plan: &CompactionPlan,
+        output: SortedRun,
+        config: &LsmConfig,
+    ) {
+        let to = plan.from + 1;
         if self.runs.len() <= to {
             self.runs.resize(to + 1, Vec::new());
         }
         for run in self.runs.iter_mut().flatten() {
-            run.retain(|table| !pick.inputs.iter().any(|it| it.file == table.file));
+            run.retain(|table| !plan.inputs.iter().any(|it| it.file == table.file));
         }
-        match (setting.compaction, self.runs[to].first_mut()) {
-            (Compaction::Levelled, Some(run)) => {
+        match (config.compaction, self.runs[to].first_mut()) {
+            (CompactionStyle::Levelled, Some(run)) => {
                 run.extend(output);
-                run.sort_by_key(|table| table.first);
+                run.sort_by_key(|table| table.first_key);
             }
             _ => self.runs[to].insert(0, output),
         }

@@ -8,24 +8,26 @@
 //! are deleted only after that manifest is durable.
 
 pub mod bloom;
+mod config;
 pub mod job;
 pub mod levels;
 mod read;
-mod setting;
 pub mod table;
 
-use super::cache::Cache;
-use super::engine::{Answer, Cost, Mistakes, Op, Out, Work};
+use super::cache::BlockCache;
+use super::engine::{
+    BackgroundEvent, EngineOutput, IoCost, StorageBugs, StorageOp, StorageResponse,
+};
 use super::entry::{self, Entry, Key};
-use super::files::{Block, Change, FIRST, Files, Place, ROOTS};
-use super::log::Log;
-use super::wait::{Task, Waiting};
+use super::files::{Block, BlockAddr, FIRST_DYNAMIC_FILE, FileChange, Files, ROOT_FILE};
+use super::wait::{PendingReads, Task};
+use super::wal::Wal;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+pub use config::{CompactionStyle, LsmConfig};
 use job::Job;
 pub use levels::Levels;
-pub use setting::{Compaction, Setting};
 use table::Manifest;
 
 #[derive(Clone, Debug, Default)]
@@ -43,19 +45,19 @@ impl Memtable {
 
 /// Describes a write batch, for handling its completion.
 #[derive(Clone, Copy, Debug, Default)]
-struct Saved {
+struct BatchInfo {
     /// Highest WAL sequence number in the batch.
     log: Option<u32>,
     /// Whether each job has a write in the batch.
     jobs: [bool; 2],
-    lists: Option<usize>,
+    manifest_job: Option<usize>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Lsm {
-    setting: Setting,
-    mistakes: Mistakes,
-    log: Log,
+    config: LsmConfig,
+    bugs: StorageBugs,
+    log: Wal,
     memtable: Memtable,
     /// The immutable memtable being flushed.
     frozen: Option<Rc<Memtable>>,
@@ -64,29 +66,29 @@ pub struct Lsm {
     jobs: [Option<Job>; 2],
     /// ID of the compaction's in-flight read.
     job_read: Option<u32>,
-    turns: Vec<Key>,
+    compaction_cursors: Vec<Key>,
     manifest: Manifest,
     /// Levels to install once the in-flight manifest is durable.
     next_levels: Option<Levels>,
     next_file: u32,
-    cache: Cache<Rc<[Entry]>>,
-    waiting: Waiting,
-    saves: VecDeque<Saved>,
+    cache: BlockCache<Rc<[Entry]>>,
+    waiting: PendingReads,
+    in_flight: VecDeque<BatchInfo>,
     /// The batch being assembled.
-    saved: Saved,
-    stalled: VecDeque<(u32, Op)>,
+    batch: BatchInfo,
+    stalled: VecDeque<(u32, StorageOp)>,
     /// Files that are to be deleted.
-    garbage: Vec<Change>,
+    garbage: Vec<FileChange>,
 }
 
 const FLUSH: usize = 0;
-const MERGE: usize = 1;
+const COMPACTION: usize = 1;
 
 impl Lsm {
     /// Recovers the tree; also returns the number of bytes read.
     #[must_use]
-    pub fn open(setting: Setting, mistakes: Mistakes, files: &Files) -> (Self, u64) {
-        let root = |block| match files.block(Place { file: ROOTS, block }) {
+    pub fn open(config: LsmConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
+        let root = |block| match files.block(BlockAddr { file: ROOT_FILE, block }) {
             Some(Block::Manifest(manifest)) => Some(manifest),
             _ => None,
         };
@@ -95,15 +97,15 @@ impl Lsm {
         let mut read = manifest.bytes();
         let mut levels = Levels::default();
         for runs in &manifest.levels {
-            let table = |place: &Place| match files.block(*place) {
+            let table = |addr: &BlockAddr| match files.block(*addr) {
                 Some(Block::Table(table)) => Some(table.clone()),
                 _ => None,
             };
             let runs = runs.iter().map(|run| run.iter().filter_map(table).collect());
-            levels.runs.push(runs.filter(|run: &levels::Run| !run.is_empty()).collect());
+            levels.runs.push(runs.filter(|run: &levels::SortedRun| !run.is_empty()).collect());
         }
-        read += levels.tables().map(|table| table.own_bytes()).sum::<u64>();
-        let (entries, logs) = Log::recover(files, manifest.log.max(FIRST));
+        read += levels.tables().map(|table| table.footer_bytes()).sum::<u64>();
+        let (entries, logs) = Wal::recover(files, manifest.log.max(FIRST_DYNAMIC_FILE));
         let mut memtable = Memtable::default();
         let mut seq = manifest.seq;
         for entry in entries {
@@ -111,235 +113,253 @@ impl Lsm {
             seq = seq.max(entry.seq);
             memtable.put(entry);
         }
-        let numbers = files.numbers();
+        let file_ids = files.file_ids();
         let listed = |file: u32| levels.tables().any(|table| table.file == file);
-        let used = |file: &u32| *file < FIRST || logs.contains(file) || listed(*file);
-        let garbage = numbers.iter().filter(|file| !used(file)).map(|file| Change::Remove(*file));
+        let used = |file: &u32| *file < FIRST_DYNAMIC_FILE || logs.contains(file) || listed(*file);
+        let garbage =
+            file_ids.iter().filter(|file| !used(file)).map(|file| FileChange::Remove(*file));
         let garbage = garbage.collect();
-        let file = numbers.last().map_or(FIRST, |last| FIRST.max(last + 1));
+        let file =
+            file_ids.last().map_or(FIRST_DYNAMIC_FILE, |last| FIRST_DYNAMIC_FILE.max(last + 1));
         let lsm = Self {
-            log: Log::new(logs, file, seq, mistakes.early_ack),
-            cache: Cache::new(setting.cache),
-            setting,
-            mistakes,
+            log: Wal::new(logs, file, seq, bugs.early_ack),
+            cache: BlockCache::new(config.cache),
+            config,
+            bugs,
             memtable,
             frozen: None,
             levels,
             jobs: [None, None],
             job_read: None,
-            turns: Vec::new(),
+            compaction_cursors: Vec::new(),
             manifest,
             next_levels: None,
             next_file: file + 1,
-            waiting: Waiting::default(),
-            saves: VecDeque::new(),
-            saved: Saved::default(),
+            waiting: PendingReads::default(),
+            in_flight: VecDeque::new(),
+            batch: BatchInfo::default(),
             stalled: VecDeque::new(),
             garbage,
         };
         (lsm, read)
     }
 
-    pub fn ask(&mut self, ticket: u32, op: Op, out: &mut Out) {
-        if !op.writes() {
-            self.read(Task::new(ticket, op), out);
-        } else if self.stalled.is_empty() && self.has_room(out) {
-            self.write(ticket, op, out);
+    pub fn submit(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
+        if !op.is_write() {
+            self.read(Task::new(op_id, op), out);
+        } else if self.stalled.is_empty() && self.make_room_for_write(out) {
+            self.write(op_id, op, out);
         } else {
             if self.stalled.is_empty() {
-                out.work.push(Work::Stalled);
+                out.events.push(BackgroundEvent::Stalled);
             }
-            self.stalled.push_back((ticket, op));
+            self.stalled.push_back((op_id, op));
         }
-        self.go_on(out);
+        self.advance(out);
     }
 
-    fn write(&mut self, ticket: u32, op: Op, out: &mut Out) {
-        let len = if let Op::Put(_, len) = op { Some(len) } else { None };
+    fn write(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
+        let len = if let StorageOp::Put(_, len) = op { Some(len) } else { None };
         let entry = self.log.append(op.key(), len);
         self.memtable.put(entry);
-        self.log.answer(ticket, Answer::Written(entry), Cost::default(), Some(entry.seq), out);
+        self.log.respond(
+            op_id,
+            StorageResponse::Written(entry),
+            IoCost::default(),
+            Some(entry.seq),
+            out,
+        );
     }
 
     /// Freezes the memtable if it is full. Returns false if the write must stall.
-    fn has_room(&mut self, out: &mut Out) -> bool {
-        if self.memtable.bytes < self.setting.memtable {
+    fn make_room_for_write(&mut self, out: &mut EngineOutput) -> bool {
+        if self.memtable.bytes < self.config.memtable {
             return true;
         }
-        if self.jobs[FLUSH].is_some() || self.levels.waiting() >= self.setting.most_waiting() {
+        if self.jobs[FLUSH].is_some() || self.levels.l0_runs() >= self.config.l0_stall_threshold() {
             return false;
         }
         // Buffered writes belong to the old memtable's segment.
-        self.saved.log = self.log.write(out).or(self.saved.log);
+        self.batch.log = self.log.flush(out).or(self.batch.log);
         let mut next = self.next_file;
-        let mut number = || {
+        let mut allocate_file = || {
             next += 1;
             next - 1
         };
-        let file = number();
+        let file = allocate_file();
         self.log.rotate(file);
-        if self.mistakes.early_cut {
-            self.log.cut(file, &mut self.garbage);
+        if self.bugs.early_wal_truncation {
+            self.log.truncate_before(file, &mut self.garbage);
         }
         let full = core::mem::take(&mut self.memtable);
         let entries: Vec<Entry> = full.entries.values().copied().collect();
-        let set = (&self.setting, self.mistakes);
-        self.jobs[FLUSH] = Some(Job::flush(&entries, file, set, &mut number));
+        let options = (&self.config, self.bugs);
+        self.jobs[FLUSH] = Some(Job::flush(&entries, file, options, &mut allocate_file));
         self.next_file = next;
         self.frozen = Some(Rc::new(full));
         true
     }
 
-    pub fn fetched(&mut self, id: u32, blocks: &[Block], out: &mut Out) {
+    pub fn on_read_complete(&mut self, id: u32, blocks: &[Block], out: &mut EngineOutput) {
         if self.job_read == Some(id) {
             self.job_read = None;
-            self.merge_read(blocks);
-        } else if let Some((place, tasks)) = self.waiting.take(id) {
+            self.on_compaction_read(blocks);
+        } else if let Some((addr, tasks)) = self.waiting.take(id) {
             let block = match blocks.first() {
                 Some(Block::Data(entries)) => {
-                    self.cache.put(place, entries.clone(), entry::bytes(entries));
+                    self.cache.put(addr, entries.clone(), entry::bytes(entries));
                     entries.clone()
                 }
                 // The file was compacted away, or the block was never written.
                 _ => Rc::default(),
             };
             for mut task in tasks {
-                task.held.push((place, block.clone()));
+                task.pinned.push((addr, block.clone()));
                 self.read(task, out);
             }
         }
-        self.go_on(out);
+        self.advance(out);
     }
 
-    fn merge_read(&mut self, blocks: &[Block]) {
+    fn on_compaction_read(&mut self, blocks: &[Block]) {
         let mut next = self.next_file;
-        let mut number = || {
+        let mut allocate_file = || {
             next += 1;
             next - 1
         };
-        if let Some(job) = &mut self.jobs[MERGE] {
+        if let Some(job) = &mut self.jobs[COMPACTION] {
             job.busy = false;
-            job.fetched(blocks, &self.levels, (&self.setting, self.mistakes), &mut number);
+            job.on_read_complete(
+                blocks,
+                &self.levels,
+                (&self.config, self.bugs),
+                &mut allocate_file,
+            );
         }
         self.next_file = next;
     }
 
-    pub fn landed(&mut self, out: &mut Out) {
-        let Some(saved) = self.saves.pop_front() else { return };
-        if let Some(seq) = saved.log {
-            self.log.landed(seq, out);
+    pub fn on_write_complete(&mut self, out: &mut EngineOutput) {
+        let Some(batch) = self.in_flight.pop_front() else { return };
+        if let Some(seq) = batch.log {
+            self.log.on_durable(seq, out);
         }
-        for (job, own) in self.jobs.iter_mut().zip(saved.jobs) {
-            if let Some(job) = job.as_mut().filter(|_| own) {
+        for (job, in_batch) in self.jobs.iter_mut().zip(batch.jobs) {
+            if let Some(job) = job.as_mut().filter(|_| in_batch) {
                 job.busy = false;
             }
         }
-        if let Some(job) = saved.lists {
-            self.listed(job);
+        if let Some(job) = batch.manifest_job {
+            self.install_job(job);
         }
-        self.go_on(out);
+        self.advance(out);
     }
 
     /// Installs a job's output once its manifest is durable.
-    fn listed(&mut self, at: usize) {
-        let Some(job) = &mut self.jobs[at] else { return };
-        job.listed = true;
+    fn install_job(&mut self, job_index: usize) {
+        let Some(job) = &mut self.jobs[job_index] else { return };
+        job.installed = true;
         if let Some(levels) = self.next_levels.take() {
             self.levels = levels;
         }
         if let Some(file) = job.log {
             self.frozen = None;
-            self.log.cut(file, &mut self.garbage);
+            self.log.truncate_before(file, &mut self.garbage);
         }
-        let inputs = job.pick.iter().flat_map(|pick| &pick.inputs);
+        let inputs = job.plan.iter().flat_map(|plan| &plan.inputs);
         for table in inputs.filter(|table| !job.output.iter().any(|it| it.file == table.file)) {
-            self.cache.forget_file(table.file);
-            self.garbage.push(Change::Remove(table.file));
+            self.cache.evict_file(table.file);
+            self.garbage.push(FileChange::Remove(table.file));
         }
     }
 
     /// Advances background jobs, retries stalled writes and emits the write batch.
-    fn go_on(&mut self, out: &mut Out) {
-        for at in [FLUSH, MERGE] {
-            self.work(at, out);
+    fn advance(&mut self, out: &mut EngineOutput) {
+        for job_index in [FLUSH, COMPACTION] {
+            self.step_job(job_index, out);
         }
         let waited = self.stalled.len();
-        while !self.stalled.is_empty() && self.has_room(out) {
-            if let Some((ticket, op)) = self.stalled.pop_front() {
-                self.write(ticket, op, out);
+        while !self.stalled.is_empty() && self.make_room_for_write(out) {
+            if let Some((op_id, op)) = self.stalled.pop_front() {
+                self.write(op_id, op, out);
             }
         }
         if self.stalled.len() < waited {
-            out.work.push(Work::Resumed);
+            out.events.push(BackgroundEvent::Resumed);
             if !self.stalled.is_empty() {
-                out.work.push(Work::Stalled);
+                out.events.push(BackgroundEvent::Stalled);
             }
         }
-        self.work(FLUSH, out);
-        self.saved.log = self.log.write(out).or(self.saved.log);
+        self.step_job(FLUSH, out);
+        self.batch.log = self.log.flush(out).or(self.batch.log);
         out.changes.append(&mut self.garbage);
         if !out.changes.is_empty() {
-            self.saves.push_back(core::mem::take(&mut self.saved));
+            self.in_flight.push_back(core::mem::take(&mut self.batch));
         }
     }
 
-    fn work(&mut self, at: usize, out: &mut Out) {
-        if at == MERGE && self.jobs[MERGE].is_none() {
-            let Some(pick) = self.levels.pick(&self.setting, &mut self.turns) else { return };
-            let bytes = pick.inputs.iter().map(|table| table.bytes).sum();
-            out.work.push(Work::Compacts(pick.from as u32, bytes));
-            self.jobs[MERGE] = Some(Job::merge(pick));
+    fn step_job(&mut self, job_index: usize, out: &mut EngineOutput) {
+        if job_index == COMPACTION && self.jobs[COMPACTION].is_none() {
+            let Some(plan) =
+                self.levels.pick_compaction(&self.config, &mut self.compaction_cursors)
+            else {
+                return;
+            };
+            let bytes = plan.inputs.iter().map(|table| table.bytes).sum();
+            out.events.push(BackgroundEvent::CompactionStarted(plan.from as u32, bytes));
+            self.jobs[COMPACTION] = Some(Job::compaction(plan));
         }
-        let Some(job) = self.jobs[at].as_mut().filter(|job| !job.busy) else { return };
+        let Some(job) = self.jobs[job_index].as_mut().filter(|job| !job.busy) else { return };
         if let Some(mut read) = job.next_read() {
-            read.id = self.waiting.number();
+            read.id = self.waiting.next_read_id();
             self.job_read = Some(read.id);
             job.busy = true;
             out.reads.push(read);
             return;
         }
-        let early = at == FLUSH && self.mistakes.early_manifest;
-        if !job.listed && (early || job.is_written()) {
+        let early = job_index == FLUSH && self.bugs.early_manifest;
+        if !job.installed && (early || job.is_written()) {
             if self.next_levels.is_none() {
                 job.busy = true;
-                self.list(at, out);
+                self.write_manifest(job_index, out);
             }
         } else if let Some(chunk) = job.next_write() {
             job.busy = true;
-            self.saved.jobs[at] = true;
+            self.batch.jobs[job_index] = true;
             out.changes.extend(chunk);
         } else {
             let bytes = job.output.iter().map(|table| table.bytes).sum();
-            out.work.push(match &job.pick {
-                None => Work::Flushed(bytes),
-                Some(pick) => Work::Compacted(pick.from as u32, bytes),
+            out.events.push(match &job.plan {
+                None => BackgroundEvent::Flushed(bytes),
+                Some(plan) => BackgroundEvent::Compacted(plan.from as u32, bytes),
             });
-            self.jobs[at] = None;
+            self.jobs[job_index] = None;
         }
     }
 
-    fn list(&mut self, at: usize, out: &mut Out) {
-        let Some(job) = &self.jobs[at] else { return };
+    fn write_manifest(&mut self, job_index: usize, out: &mut EngineOutput) {
+        let Some(job) = &self.jobs[job_index] else { return };
         let mut levels = self.levels.clone();
-        match &job.pick {
-            None => levels.flush(job.output.clone()),
-            Some(pick) => levels.merge(pick, job.output.clone(), &self.setting),
+        match &job.plan {
+            None => levels.apply_flush(job.output.clone()),
+            Some(plan) => levels.apply_compaction(plan, job.output.clone(), &self.config),
         }
-        let places = |runs: &Vec<levels::Run>| {
-            let places = |run: &levels::Run| run.iter().map(|table| table.place()).collect();
-            runs.iter().map(places).collect()
+        let addrs = |runs: &Vec<levels::SortedRun>| {
+            let addrs =
+                |run: &levels::SortedRun| run.iter().map(|table| table.footer_addr()).collect();
+            runs.iter().map(addrs).collect()
         };
         self.manifest = Manifest {
             number: self.manifest.number + 1,
             log: job.log.unwrap_or(self.manifest.log),
             seq: self.log.seq,
-            levels: levels.runs.iter().map(places).collect(),
+            levels: levels.runs.iter().map(addrs).collect(),
         };
-        let place = Place { file: ROOTS, block: self.manifest.number % 2 };
-        out.changes.push(Change::Write(place, Block::Manifest(Rc::new(self.manifest.clone()))));
+        let addr = BlockAddr { file: ROOT_FILE, block: self.manifest.number % 2 };
+        out.changes.push(FileChange::Write(addr, Block::Manifest(Rc::new(self.manifest.clone()))));
         self.next_levels = Some(levels);
-        self.saved.jobs[at] = true;
-        self.saved.lists = Some(at);
+        self.batch.jobs[job_index] = true;
+        self.batch.manifest_job = Some(job_index);
     }
 
     /// The active and the frozen memtable.
@@ -354,21 +374,21 @@ impl Lsm {
     }
 
     #[must_use]
-    pub fn setting(&self) -> &Setting {
-        &self.setting
+    pub fn config(&self) -> &LsmConfig {
+        &self.config
     }
 
     /// The plan, bytes done and total bytes.
     #[must_use]
-    pub fn merging(&self) -> Option<(&levels::Pick, u64, u64)> {
-        let job = self.jobs[MERGE].as_ref()?;
-        Some((job.pick.as_ref()?, job.done, job.all))
+    pub fn compaction_progress(&self) -> Option<(&levels::CompactionPlan, u64, u64)> {
+        let job = self.jobs[COMPACTION].as_ref()?;
+        Some((job.plan.as_ref()?, job.done_bytes, job.total_bytes))
     }
 
     /// Bytes done and total bytes.
     #[must_use]
-    pub fn flushing(&self) -> Option<(u64, u64)> {
-        self.jobs[FLUSH].as_ref().map(|job| (job.done, job.all))
+    pub fn flush_progress(&self) -> Option<(u64, u64)> {
+        self.jobs[FLUSH].as_ref().map(|job| (job.done_bytes, job.total_bytes))
     }
 
     /// How many writes wait.
@@ -384,7 +404,7 @@ impl Lsm {
     }
 
     #[must_use]
-    pub fn cached(&self) -> u64 {
+    pub fn cached_bytes(&self) -> u64 {
         self.cache.bytes()
     }
 }

@@ -1,71 +1,86 @@
 //! The LSM read path: memtables first, then runs from newest to oldest.
 
-use super::super::engine::{Answer, Op, Out};
-use super::super::entry::{Entry, Key, newest};
-use super::super::files::Place;
+use super::super::engine::{EngineOutput, StorageOp, StorageResponse};
+use super::super::entry::{Entry, Key, sort_and_keep_newest};
+use super::super::files::BlockAddr;
 use super::super::wait::Task;
 use super::{Lsm, Memtable};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Entries taken from each memtable per scan round.
-const PART: usize = 64;
+const SCAN_BATCH: usize = 64;
 
-type Held = [(Place, Rc<[Entry]>)];
+type PinnedBlocks = [(BlockAddr, Rc<[Entry]>)];
 
 impl Lsm {
     /// Runs a read until it completes or misses the cache.
-    pub(super) fn read(&mut self, mut task: Task, out: &mut Out) {
-        let mut looked = 0;
+    pub(super) fn read(&mut self, mut task: Task, out: &mut EngineOutput) {
+        let mut accessed = 0;
         let missing = match task.op {
-            Op::Scan(from, count) => match self.scan(&mut task, count as usize, &mut looked) {
-                Ok(()) => {
-                    let found = core::mem::take(&mut task.found);
-                    let last = found.last().map_or(Key::MAX, |entry| entry.key);
-                    task.cost.looked = task.cost.looked.max(looked);
-                    let rests = self.log.fresh(from, last);
-                    self.log.answer(task.ticket, Answer::Scanned(found), task.cost, rests, out);
-                    return;
-                }
-                Err(place) => place,
-            },
-            Op::Get(key) | Op::Put(key, _) | Op::Delete(key) => {
-                match self.find(key, &task.held, &mut looked) {
-                    Ok(found) => {
-                        task.cost.looked = looked;
-                        let answer = Answer::Found(found.filter(|entry| entry.len.is_some()));
-                        let rests = self.log.fresh(key, key);
-                        self.log.answer(task.ticket, answer, task.cost, rests, out);
+            StorageOp::Scan(from, count) => {
+                match self.scan(&mut task, count as usize, &mut accessed) {
+                    Ok(()) => {
+                        let found = core::mem::take(&mut task.found);
+                        let last = found.last().map_or(Key::MAX, |entry| entry.key);
+                        task.cost.blocks_accessed = task.cost.blocks_accessed.max(accessed);
+                        let depends_on = self.log.last_unsynced(from, last);
+                        self.log.respond(
+                            task.op_id,
+                            StorageResponse::Scanned(found),
+                            task.cost,
+                            depends_on,
+                            out,
+                        );
                         return;
                     }
-                    Err(place) => place,
+                    Err(addr) => addr,
+                }
+            }
+            StorageOp::Get(key) | StorageOp::Put(key, _) | StorageOp::Delete(key) => {
+                match self.find(key, &task.pinned, &mut accessed) {
+                    Ok(found) => {
+                        task.cost.blocks_accessed = accessed;
+                        let answer =
+                            StorageResponse::Found(found.filter(|entry| entry.len.is_some()));
+                        let depends_on = self.log.last_unsynced(key, key);
+                        self.log.respond(task.op_id, answer, task.cost, depends_on, out);
+                        return;
+                    }
+                    Err(addr) => addr,
                 }
             }
         };
-        self.waiting.wait(task, missing, u64::from(self.setting.block), &mut out.reads);
+        self.waiting.wait(task, missing, u64::from(self.config.block), &mut out.reads);
     }
 
-    fn block(&mut self, place: Place, held: &Held) -> Result<Rc<[Entry]>, Place> {
-        if let Some((_, block)) = held.iter().find(|(known, _)| *known == place) {
+    fn block(&mut self, addr: BlockAddr, pinned: &PinnedBlocks) -> Result<Rc<[Entry]>, BlockAddr> {
+        if let Some((_, block)) = pinned.iter().find(|(candidate, _)| *candidate == addr) {
             return Ok(block.clone());
         }
-        self.cache.get(place).cloned().ok_or(place)
+        self.cache.get(addr).cloned().ok_or(addr)
     }
 
     /// The key's newest entry, or the block to read first.
-    fn find(&mut self, key: Key, held: &Held, looked: &mut u32) -> Result<Option<Entry>, Place> {
+    fn find(
+        &mut self,
+        key: Key,
+        pinned: &PinnedBlocks,
+        accessed: &mut u32,
+    ) -> Result<Option<Entry>, BlockAddr> {
         let tables = [Some(&self.memtable), self.frozen.as_deref()];
         let in_memory = |table: &Memtable| table.entries.get(&key).copied();
         if let Some(entry) = tables.into_iter().flatten().find_map(in_memory) {
             return Ok(Some(entry));
         }
-        let may_have =
-            |table: &&Rc<super::table::Table>| table.meets(key, key) && table.filter.may_have(key);
-        let places = self.levels.tables().filter(may_have).map(|table| table.block(key));
-        let places: Vec<Place> = places.collect();
-        for place in places {
-            let block = self.block(place, held)?;
-            *looked += 1;
+        let may_contain = |table: &&Rc<super::table::SsTable>| {
+            table.overlaps(key, key) && table.filter.may_contain(key)
+        };
+        let addrs = self.levels.tables().filter(may_contain).map(|table| table.block(key));
+        let addrs: Vec<BlockAddr> = addrs.collect();
+        for addr in addrs {
+            let block = self.block(addr, pinned)?;
+            *accessed += 1;
             if let Ok(at) = block.binary_search_by_key(&key, |entry| entry.key) {
                 return Ok(Some(block[at]));
             }
@@ -75,43 +90,43 @@ impl Lsm {
 
     /// Each round merges one block per run. The result is complete up to the smallest upper bound
     /// of those blocks.
-    fn scan(&mut self, task: &mut Task, count: usize, looked: &mut u32) -> Result<(), Place> {
+    fn scan(&mut self, task: &mut Task, count: usize, accessed: &mut u32) -> Result<(), BlockAddr> {
         loop {
             let from = task.next;
             let mut upto = Key::MAX;
-            let mut part: Vec<Entry> = Vec::new();
+            let mut batch: Vec<Entry> = Vec::new();
             for table in [Some(&self.memtable), self.frozen.as_deref()].into_iter().flatten() {
-                let before = part.len();
-                part.extend(table.entries.range(from..).take(PART).map(|(_, entry)| *entry));
-                if part.len() - before == PART {
-                    upto = upto.min(part.last().map_or(Key::MAX, |entry| entry.key));
+                let before = batch.len();
+                batch.extend(table.entries.range(from..).take(SCAN_BATCH).map(|(_, entry)| *entry));
+                if batch.len() - before == SCAN_BATCH {
+                    upto = upto.min(batch.last().map_or(Key::MAX, |entry| entry.key));
                 }
             }
-            let mut places = Vec::new();
+            let mut addrs = Vec::new();
             for run in self.levels.runs.iter().flatten() {
-                let behind = run.partition_point(|table| table.last < from);
-                let Some(table) = run.get(behind) else { continue };
-                let place = table.block(from);
-                let next = table.index.get(place.block as usize + 1);
-                let next = next.copied().or_else(|| run.get(behind + 1).map(|next| next.first));
+                let index = run.partition_point(|table| table.last_key < from);
+                let Some(table) = run.get(index) else { continue };
+                let addr = table.block(from);
+                let next = table.index.get(addr.block as usize + 1);
+                let next = next.copied().or_else(|| run.get(index + 1).map(|next| next.first_key));
                 upto = upto.min(next.map_or(Key::MAX, |next| next.saturating_sub(1)));
-                places.push(place);
+                addrs.push(addr);
             }
-            for place in places {
-                let block = self.block(place, &task.held)?;
-                *looked += 1;
-                part.extend(block.iter().filter(|entry| entry.key >= from));
+            for addr in addrs {
+                let block = self.block(addr, &task.pinned)?;
+                *accessed += 1;
+                batch.extend(block.iter().filter(|entry| entry.key >= from));
             }
-            part.retain(|entry| entry.key <= upto);
-            newest(&mut part);
-            task.found.extend(part.iter().filter(|entry| entry.len.is_some()));
-            task.cost.looked += core::mem::take(looked);
+            batch.retain(|entry| entry.key <= upto);
+            sort_and_keep_newest(&mut batch);
+            task.found.extend(batch.iter().filter(|entry| entry.len.is_some()));
+            task.cost.blocks_accessed += core::mem::take(accessed);
             if task.found.len() >= count || upto == Key::MAX {
                 task.found.truncate(count);
                 return Ok(());
             }
             task.next = upto + 1;
-            task.held.clear();
+            task.pinned.clear();
         }
     }
 }

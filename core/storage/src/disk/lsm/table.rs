@@ -1,20 +1,20 @@
 //! Immutable sorted tables (SSTables) and the manifest.
 
 use super::super::entry::{self, Entry, Key};
-use super::super::files::{Block, Change, Place};
-use super::bloom::Bloom;
+use super::super::files::{Block, BlockAddr, FileChange};
+use super::bloom::BloomFilter;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// SSTable metadata, stored in the footer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Table {
+pub struct SsTable {
     pub file: u32,
-    pub first: Key,
-    pub last: Key,
+    pub first_key: Key,
+    pub last_key: Key,
     /// The first key of each block.
     pub index: Vec<Key>,
-    pub filter: Bloom,
+    pub filter: BloomFilter,
     pub entries: u32,
     pub tombstones: u32,
     /// Total size of the entries.
@@ -22,16 +22,21 @@ pub struct Table {
 }
 
 #[derive(Clone, Debug)]
-pub struct Built {
-    pub table: Rc<Table>,
+pub struct BuiltTable {
+    pub table: Rc<SsTable>,
     /// Data blocks followed by the footer.
-    pub changes: Vec<Change>,
+    pub changes: Vec<FileChange>,
 }
 
-impl Table {
+impl SsTable {
     /// `entries` must be sorted and non-empty.
     #[must_use]
-    pub fn build(file: u32, entries: &[Entry], setting: &super::Setting, blind: bool) -> Built {
+    pub fn build(
+        file: u32,
+        entries: &[Entry],
+        config: &super::LsmConfig,
+        omit_tombstones: bool,
+    ) -> BuiltTable {
         let mut changes = Vec::new();
         let mut index = Vec::new();
         let mut rest = entries;
@@ -39,54 +44,54 @@ impl Table {
             let mut bytes = 0;
             let fits = |entry: &&Entry| {
                 bytes += entry.bytes();
-                bytes <= u64::from(setting.block)
+                bytes <= u64::from(config.block)
             };
             let count = rest.iter().take_while(fits).count().max(1);
-            let (block, behind) = rest.split_at(count);
-            let place = Place { file, block: index.len() as u32 };
-            changes.push(Change::Write(place, Block::Data(block.into())));
+            let (block, tail) = rest.split_at(count);
+            let addr = BlockAddr { file, block: index.len() as u32 };
+            changes.push(FileChange::Write(addr, Block::Data(block.into())));
             index.push(first.key);
-            rest = behind;
+            rest = tail;
         }
-        let known: Vec<Key> = entries
+        let filter_keys: Vec<Key> = entries
             .iter()
-            .filter(|entry| !blind || entry.len.is_some())
+            .filter(|entry| !omit_tombstones || entry.len.is_some())
             .map(|entry| entry.key)
             .collect();
         let table = Rc::new(Self {
             file,
-            first: entries.first().map_or(0, |entry| entry.key),
-            last: entries.last().map_or(0, |entry| entry.key),
-            filter: Bloom::new(known.into_iter(), setting.filter),
+            first_key: entries.first().map_or(0, |entry| entry.key),
+            last_key: entries.last().map_or(0, |entry| entry.key),
+            filter: BloomFilter::new(filter_keys.into_iter(), config.filter),
             entries: entries.len() as u32,
             tombstones: entries.iter().filter(|entry| entry.len.is_none()).count() as u32,
             bytes: entry::bytes(entries),
             index,
         });
-        changes.push(Change::Write(table.place(), Block::Table(table.clone())));
-        Built { table, changes }
+        changes.push(FileChange::Write(table.footer_addr(), Block::Table(table.clone())));
+        BuiltTable { table, changes }
     }
 
     #[must_use]
-    pub fn place(&self) -> Place {
-        Place { file: self.file, block: self.index.len() as u32 }
+    pub fn footer_addr(&self) -> BlockAddr {
+        BlockAddr { file: self.file, block: self.index.len() as u32 }
     }
 
     #[must_use]
-    pub fn own_bytes(&self) -> u64 {
+    pub fn footer_bytes(&self) -> u64 {
         32 + self.index.len() as u64 * 8 + self.filter.bytes()
     }
 
     #[must_use]
-    pub fn meets(&self, first: Key, last: Key) -> bool {
-        self.first <= last && first <= self.last
+    pub fn overlaps(&self, first: Key, last: Key) -> bool {
+        self.first_key <= last && first <= self.last_key
     }
 
     /// The data block that covers `key`.
     #[must_use]
-    pub fn block(&self, key: Key) -> Place {
-        let behind = self.index.partition_point(|first| *first <= key);
-        Place { file: self.file, block: behind.saturating_sub(1) as u32 }
+    pub fn block(&self, key: Key) -> BlockAddr {
+        let upper = self.index.partition_point(|first| *first <= key);
+        BlockAddr { file: self.file, block: upper.saturating_sub(1) as u32 }
     }
 }
 
@@ -100,7 +105,7 @@ pub struct Manifest {
     /// Upper bound on the sequence numbers in the tables.
     pub seq: u32,
     /// Footer addresses by level and run, newest run first.
-    pub levels: Vec<Vec<Vec<Place>>>,
+    pub levels: Vec<Vec<Vec<BlockAddr>>>,
 }
 
 impl Manifest {

@@ -1,11 +1,11 @@
 //! Crash tests in which in-flight writes are applied, torn or lost.
 
 use super::driver::Driver;
-use super::model::draw;
-use super::{NONE, settings};
-use crate::disk::engine::{Answer, Mistakes, Op, Setting};
+use super::model::random_op;
+use super::{NO_BUGS, configs};
+use crate::disk::engine::{EngineConfig, StorageBugs, StorageOp, StorageResponse};
 use crate::disk::entry::{Entry, Key};
-use crate::disk::files::{Block, Change, Files, Place};
+use crate::disk::files::{Block, BlockAddr, FileChange, Files};
 use shardlab_base::Rng;
 use std::collections::BTreeMap;
 use std::format;
@@ -15,41 +15,41 @@ use std::vec::Vec;
 const KEYS: u32 = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Fate {
-    Whole,
+enum WriteOutcome {
+    Applied,
     Torn,
-    Gone,
+    Lost,
 }
 
 /// A key may hold its last acknowledged write or a pending one.
 struct Allowed {
-    known: BTreeMap<Key, Entry>,
-    open: Vec<Op>,
+    acked: BTreeMap<Key, Entry>,
+    pending: Vec<StorageOp>,
 }
 
 impl Allowed {
-    fn fits(&self, key: Key, found: Option<Entry>) -> bool {
-        let known = self.known.get(&key).filter(|entry| entry.len.is_some()).copied();
-        let later = self.open.iter().any(|op| match (op, found) {
-            (Op::Put(other, len), Some(found)) => {
+    fn permits(&self, key: Key, found: Option<Entry>) -> bool {
+        let acked = self.acked.get(&key).filter(|entry| entry.len.is_some()).copied();
+        let later = self.pending.iter().any(|op| match (op, found) {
+            (StorageOp::Put(other, len), Some(found)) => {
                 *other == key
                     && found.len == Some(*len)
-                    && self.known.get(&key).is_none_or(|known| known.seq < found.seq)
+                    && self.acked.get(&key).is_none_or(|acked| acked.seq < found.seq)
             }
-            (Op::Delete(other), None) => *other == key,
+            (StorageOp::Delete(other), None) => *other == key,
             _ => false,
         });
-        found == known || later
+        found == acked || later
     }
 }
 
-fn after(driver: &Driver, fate: impl Fn(usize) -> Fate) -> Files {
-    let mut files = driver.safe.clone();
-    for (at, change) in driver.under_way.iter().flatten().enumerate() {
-        match fate(at) {
-            Fate::Whole => files.apply(change.clone()),
-            Fate::Torn => files.apply(Change::torn(change.clone())),
-            Fate::Gone => {}
+fn crash_image(driver: &Driver, outcome: impl Fn(usize) -> WriteOutcome) -> Files {
+    let mut files = driver.durable.clone();
+    for (at, change) in driver.in_flight.iter().flatten().enumerate() {
+        match outcome(at) {
+            WriteOutcome::Applied => files.apply(change.clone()),
+            WriteOutcome::Torn => files.apply(FileChange::torn(change.clone())),
+            WriteOutcome::Lost => {}
         }
     }
     files
@@ -57,88 +57,102 @@ fn after(driver: &Driver, fate: impl Fn(usize) -> Fate) -> Files {
 
 /// Recovers from `files` and validates every key.
 fn check(
-    setting: Setting,
-    mistakes: Mistakes,
+    config: EngineConfig,
+    bugs: StorageBugs,
     files: Files,
     allowed: &Allowed,
 ) -> Result<Driver, String> {
     let mut rng = Rng::derive(9, 9);
-    let mut driver = Driver::open(setting, mistakes, files);
-    let mut each = BTreeMap::new();
+    let mut driver = Driver::open(config, bugs, files);
+    let mut recovered = BTreeMap::new();
     for key in 0..KEYS.into() {
-        let Answer::Found(found) = driver.now(Op::Get(key), &mut rng) else { continue };
-        if !allowed.fits(key, found) {
-            let known = allowed.known.get(&key);
-            return Err(format!("key {key} is {found:?}, and was acknowledged as {known:?}"));
+        let StorageResponse::Found(found) = driver.execute(StorageOp::Get(key), &mut rng) else {
+            continue;
+        };
+        if !allowed.permits(key, found) {
+            let acked = allowed.acked.get(&key);
+            return Err(format!("key {key} is {found:?}, and was acknowledged as {acked:?}"));
         }
-        each.extend(found.map(|entry| (key, entry)));
+        recovered.extend(found.map(|entry| (key, entry)));
     }
-    let all = Answer::Scanned(each.values().copied().collect());
-    if driver.now(Op::Scan(0, KEYS), &mut rng) != all {
+    let all = StorageResponse::Scanned(recovered.values().copied().collect());
+    if driver.execute(StorageOp::Scan(0, KEYS), &mut rng) != all {
         return Err(String::from("a scan differs from reads"));
     }
-    driver.known = each;
+    driver.acked = recovered;
     Ok(driver)
 }
 
 /// Crashes after every step of a random workload. Returns the crash count and the first violation.
-fn crashes(setting: Setting, mistakes: Mistakes, seed: u64, steps: u32) -> (u32, Option<String>) {
+fn crashes(
+    config: EngineConfig,
+    bugs: StorageBugs,
+    seed: u64,
+    steps: u32,
+) -> (u32, Option<String>) {
     let mut rng = Rng::derive(seed, 3);
-    let mut driver = Driver::open(setting, mistakes, Files::default());
+    let mut driver = Driver::open(config, bugs, Files::default());
     let mut count = 0;
     for step in 0..steps {
         match rng.below(4) {
-            0 if driver.open.len() < 5 => {
-                driver.ask(draw(&mut rng, KEYS.into()));
+            0 if driver.pending.len() < 5 => {
+                driver.submit(random_op(&mut rng, KEYS.into()));
             }
-            1 | 2 => drop(driver.land()),
-            _ => drop(driver.fetch(&mut rng)),
+            1 | 2 => drop(driver.complete_write()),
+            _ => drop(driver.complete_read(&mut rng)),
         }
-        let open = driver.open.values().copied().collect();
-        let allowed = Allowed { known: driver.known.clone(), open };
-        let changes = driver.under_way.iter().flatten().count();
-        let bits = rng.bits();
-        let mut tries: Vec<Files> = Vec::from([after(&driver, |_| Fate::Gone)]);
+        let pending = driver.pending.values().copied().collect();
+        let allowed = Allowed { acked: driver.acked.clone(), pending };
+        let changes = driver.in_flight.iter().flatten().count();
+        let bits = rng.next_u64();
+        let mut images: Vec<Files> = Vec::from([crash_image(&driver, |_| WriteOutcome::Lost)]);
         for this in 0..changes {
             // This write is torn after an intact prefix, the only one lost, or the only one
             // applied.
-            tries.push(after(&driver, |at| match at.cmp(&this) {
-                std::cmp::Ordering::Less => Fate::Whole,
-                std::cmp::Ordering::Equal => Fate::Torn,
-                std::cmp::Ordering::Greater => Fate::Gone,
+            images.push(crash_image(&driver, |at| match at.cmp(&this) {
+                std::cmp::Ordering::Less => WriteOutcome::Applied,
+                std::cmp::Ordering::Equal => WriteOutcome::Torn,
+                std::cmp::Ordering::Greater => WriteOutcome::Lost,
             }));
-            tries.push(after(&driver, |at| if at == this { Fate::Gone } else { Fate::Whole }));
-            tries.push(after(&driver, |at| if at == this { Fate::Whole } else { Fate::Gone }));
+            images.push(crash_image(&driver, |at| {
+                if at == this { WriteOutcome::Lost } else { WriteOutcome::Applied }
+            }));
+            images.push(crash_image(&driver, |at| {
+                if at == this { WriteOutcome::Applied } else { WriteOutcome::Lost }
+            }));
         }
-        tries.push(after(&driver, |at| {
-            [Fate::Whole, Fate::Torn, Fate::Gone][(bits >> (at % 31 * 2) & 3) as usize % 3]
+        images.push(crash_image(&driver, |at| {
+            [WriteOutcome::Applied, WriteOutcome::Torn, WriteOutcome::Lost]
+                [(bits >> (at % 31 * 2) & 3) as usize % 3]
         }));
-        for (number, files) in tries.into_iter().enumerate() {
+        for (number, files) in images.into_iter().enumerate() {
             count += 1;
-            let again = match check(setting, mistakes, files, &allowed) {
+            let recovered = match check(config, bugs, files, &allowed) {
                 Ok(driver) => driver,
-                Err(wrong) => return (count, Some(format!("step {step}, try {number}: {wrong}"))),
+                Err(error) => return (count, Some(format!("step {step}, try {number}: {error}"))),
             };
             // Continue after recovery and crash again.
             if number % 5 == step as usize % 5 {
-                let mut driver = again;
+                let mut driver = recovered;
                 let mut rng = Rng::derive(seed, u64::from(count));
                 for _ in 0..12 {
                     match rng.below(3) {
-                        0 if driver.open.len() < 5 => {
-                            driver.ask(draw(&mut rng, KEYS.into()));
+                        0 if driver.pending.len() < 5 => {
+                            driver.submit(random_op(&mut rng, KEYS.into()));
                         }
-                        _ => drop(driver.fetch(&mut rng) || driver.land()),
+                        _ => drop(driver.complete_read(&mut rng) || driver.complete_write()),
                     }
                 }
-                let open = driver.open.values().copied().collect();
-                let allowed = Allowed { known: driver.known.clone(), open };
-                let half = after(&driver, |at| if at % 2 == 0 { Fate::Whole } else { Fate::Gone });
-                for files in [after(&driver, |_| Fate::Gone), half] {
+                let pending = driver.pending.values().copied().collect();
+                let allowed = Allowed { acked: driver.acked.clone(), pending };
+                let half = crash_image(&driver, |at| {
+                    if at % 2 == 0 { WriteOutcome::Applied } else { WriteOutcome::Lost }
+                });
+                for files in [crash_image(&driver, |_| WriteOutcome::Lost), half] {
                     count += 1;
-                    if let Err(wrong) = check(setting, mistakes, files, &allowed) {
-                        let wrong = format!("step {step}, try {number}, again: {wrong}");
-                        return (count, Some(wrong));
+                    if let Err(error) = check(config, bugs, files, &allowed) {
+                        let error = format!("step {step}, try {number}, again: {error}");
+                        return (count, Some(error));
                     }
                 }
             }
@@ -148,68 +162,68 @@ fn crashes(setting: Setting, mistakes: Mistakes, seed: u64, steps: u32) -> (u32,
 }
 
 #[test]
-fn what_was_acknowledged_is_there_whenever_the_power_goes() {
-    for (name, setting) in settings() {
+fn acked_writes_survive_any_crash() {
+    for (name, config) in configs() {
         for seed in 0..2 {
-            let (count, wrong) = crashes(setting, NONE, seed, 600);
-            assert_eq!(wrong, None, "{name}, seed {seed}, after {count} crashes");
+            let (count, error) = crashes(config, NO_BUGS, seed, 600);
+            assert_eq!(error, None, "{name}, seed {seed}, after {count} crashes");
             assert!(count > 3_000, "{name}: {count} crashes");
         }
     }
 }
 
 #[test]
-fn whatever_lies_on_a_disk_an_engine_comes_to_an_end() {
-    for (name, setting) in settings() {
+fn terminates_on_corrupt_disk() {
+    for (name, config) in configs() {
         for seed in 0..40 {
             let mut rng = Rng::derive(seed, 4);
-            let mut driver = Driver::open(setting, NONE, Files::default());
+            let mut driver = Driver::open(config, NO_BUGS, Files::default());
             let mut older = Files::default();
             for step in 0..900 {
                 match rng.below(3) {
-                    0 if driver.open.len() < 5 => {
-                        driver.ask(draw(&mut rng, KEYS.into()));
+                    0 if driver.pending.len() < 5 => {
+                        driver.submit(random_op(&mut rng, KEYS.into()));
                     }
-                    _ => drop(driver.fetch(&mut rng) || driver.land()),
+                    _ => drop(driver.complete_read(&mut rng) || driver.complete_write()),
                 }
                 if step == 500 {
-                    older = driver.safe.clone();
+                    older = driver.durable.clone();
                 }
             }
             // Mix in stale and torn blocks.
-            let mut files = driver.safe.clone();
-            for file in files.numbers() {
+            let mut files = driver.durable.clone();
+            for file in files.file_ids() {
                 for block in 0..60 {
-                    let place = Place { file, block };
-                    let old = older.block(place).cloned();
+                    let addr = BlockAddr { file, block };
+                    let old = older.block(addr).cloned();
                     match (rng.below(4), old) {
-                        (0, Some(old)) => files.apply(Change::Write(place, old)),
-                        (1, _) if files.block(place).is_some() => {
-                            files.apply(Change::Write(place, Block::Torn));
+                        (0, Some(old)) => files.apply(FileChange::Write(addr, old)),
+                        (1, _) if files.block(addr).is_some() => {
+                            files.apply(FileChange::Write(addr, Block::Torn));
                         }
                         _ => {}
                     }
                 }
             }
-            let mut driver = Driver::open(setting, NONE, files);
+            let mut driver = Driver::open(config, NO_BUGS, files);
             for _ in 0..300 {
-                driver.now(draw(&mut rng, KEYS.into()), &mut rng);
-                driver.known.clear();
+                driver.execute(random_op(&mut rng, KEYS.into()), &mut rng);
+                driver.acked.clear();
             }
-            driver.settle(&mut rng);
-            assert!(driver.open.is_empty(), "{name} {seed}");
+            driver.run_until_idle(&mut rng);
+            assert!(driver.pending.is_empty(), "{name} {seed}");
         }
     }
 }
 
 #[test]
-fn mistakes_that_a_crash_shows_are_found() {
-    let [levelled, tiered, btree] = settings().map(|(_, setting)| setting);
-    let early_ack = Mistakes { early_ack: true, ..NONE };
-    let early_cut = Mistakes { early_cut: true, ..NONE };
-    let early_manifest = Mistakes { early_manifest: true, ..NONE };
-    let no_journal = Mistakes { no_journal: true, ..NONE };
-    for (setting, mistakes) in [
+fn detects_planted_durability_bugs() {
+    let [levelled, tiered, btree] = configs().map(|(_, config)| config);
+    let early_ack = StorageBugs { early_ack: true, ..NO_BUGS };
+    let early_cut = StorageBugs { early_wal_truncation: true, ..NO_BUGS };
+    let early_manifest = StorageBugs { early_manifest: true, ..NO_BUGS };
+    let no_journal = StorageBugs { no_journal: true, ..NO_BUGS };
+    for (config, bugs) in [
         (levelled, early_ack),
         (btree, early_ack),
         (tiered, early_cut),
@@ -217,7 +231,7 @@ fn mistakes_that_a_crash_shows_are_found() {
         (levelled, early_manifest),
         (btree, no_journal),
     ] {
-        let (_, wrong) = crashes(setting, mistakes, 1, 1_200);
-        assert!(wrong.is_some(), "{mistakes:?} is found");
+        let (_, error) = crashes(config, bugs, 1, 1_200);
+        assert!(error.is_some(), "{bugs:?} is found");
     }
 }

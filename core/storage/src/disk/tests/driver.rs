@@ -1,109 +1,115 @@
 //! A test driver with explicit control over I/O completion.
 
-use crate::disk::engine::{Answer, Engine, Mistakes, Op, Out, Setting, Work};
+use crate::disk::engine::{
+    BackgroundEvent, DiskEngine, EngineConfig, EngineOutput, StorageBugs, StorageOp,
+    StorageResponse,
+};
 use crate::disk::entry::{Entry, Key};
-use crate::disk::files::{Change, Files, Read};
+use crate::disk::files::{BlockRead, FileChange, Files};
 use shardlab_base::Rng;
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
 
 #[derive(Clone)]
 pub(super) struct Driver {
-    pub(super) engine: Engine,
-    pub(super) safe: Files,
+    pub(super) engine: DiskEngine,
+    pub(super) durable: Files,
     /// Includes in-flight writes; serves reads.
-    seen: Files,
-    pub(super) under_way: VecDeque<Vec<Change>>,
-    reads: Vec<Read>,
-    pub(super) open: BTreeMap<u32, Op>,
+    visible: Files,
+    pub(super) in_flight: VecDeque<Vec<FileChange>>,
+    reads: Vec<BlockRead>,
+    pub(super) pending: BTreeMap<u32, StorageOp>,
     /// The last acknowledged write of each key.
-    pub(super) known: BTreeMap<Key, Entry>,
+    pub(super) acked: BTreeMap<Key, Entry>,
     next: u32,
-    pub(super) answers: Vec<(u32, Answer)>,
-    pub(super) work: Vec<Work>,
+    pub(super) responses: Vec<(u32, StorageResponse)>,
+    pub(super) events: Vec<BackgroundEvent>,
 }
 
 impl Driver {
-    pub(super) fn open(setting: Setting, mistakes: Mistakes, files: Files) -> Self {
-        let (engine, _) = Engine::open(setting, mistakes, &files);
+    pub(super) fn open(config: EngineConfig, bugs: StorageBugs, files: Files) -> Self {
+        let (engine, _) = DiskEngine::open(config, bugs, &files);
         Self {
             engine,
-            seen: files.clone(),
-            safe: files,
-            under_way: VecDeque::new(),
+            visible: files.clone(),
+            durable: files,
+            in_flight: VecDeque::new(),
             reads: Vec::new(),
-            open: BTreeMap::new(),
-            known: BTreeMap::new(),
+            pending: BTreeMap::new(),
+            acked: BTreeMap::new(),
             next: 0,
-            answers: Vec::new(),
-            work: Vec::new(),
+            responses: Vec::new(),
+            events: Vec::new(),
         }
     }
 
-    fn take(&mut self, out: Out) {
+    fn handle_output(&mut self, out: EngineOutput) {
         if !out.changes.is_empty() {
-            out.changes.iter().for_each(|change| self.seen.apply(change.clone()));
-            self.under_way.push_back(out.changes);
+            out.changes.iter().for_each(|change| self.visible.apply(change.clone()));
+            self.in_flight.push_back(out.changes);
         }
         self.reads.extend(out.reads);
-        self.work.extend(out.work);
-        for (ticket, answer, _) in out.answers {
-            assert!(self.open.remove(&ticket).is_some(), "each operation is answered once");
-            if let Answer::Written(entry) = answer {
-                let before = self.known.insert(entry.key, entry);
+        self.events.extend(out.events);
+        for (op_id, answer, _) in out.responses {
+            assert!(self.pending.remove(&op_id).is_some(), "each operation is answered once");
+            if let StorageResponse::Written(entry) = answer {
+                let before = self.acked.insert(entry.key, entry);
                 assert!(before.is_none_or(|before| before.seq < entry.seq));
             }
-            self.answers.push((ticket, answer));
+            self.responses.push((op_id, answer));
         }
     }
 
-    pub(super) fn ask(&mut self, op: Op) -> u32 {
-        let (ticket, mut out) = (self.next, Out::default());
+    pub(super) fn submit(&mut self, op: StorageOp) -> u32 {
+        let (op_id, mut out) = (self.next, EngineOutput::default());
         self.next += 1;
-        self.open.insert(ticket, op);
-        self.engine.ask(ticket, op, &mut out);
-        self.take(out);
-        ticket
+        self.pending.insert(op_id, op);
+        self.engine.submit(op_id, op, &mut out);
+        self.handle_output(out);
+        op_id
     }
 
-    pub(super) fn land(&mut self) -> bool {
-        let Some(changes) = self.under_way.pop_front() else { return false };
-        changes.into_iter().for_each(|change| self.safe.apply(change));
-        let mut out = Out::default();
-        self.engine.landed(&mut out);
-        self.take(out);
+    pub(super) fn complete_write(&mut self) -> bool {
+        let Some(changes) = self.in_flight.pop_front() else { return false };
+        changes.into_iter().for_each(|change| self.durable.apply(change));
+        let mut out = EngineOutput::default();
+        self.engine.on_write_complete(&mut out);
+        self.handle_output(out);
         true
     }
 
-    pub(super) fn fetch(&mut self, rng: &mut Rng) -> bool {
+    pub(super) fn complete_read(&mut self, rng: &mut Rng) -> bool {
         if self.reads.is_empty() {
             return false;
         }
         let read = self.reads.swap_remove(rng.below(self.reads.len() as u64) as usize);
-        let (blocks, mut out) = (self.seen.read(&read), Out::default());
-        self.engine.fetched(read.id, &blocks, &mut out);
-        self.take(out);
+        let (blocks, mut out) = (self.visible.read(&read), EngineOutput::default());
+        self.engine.on_read_complete(read.id, &blocks, &mut out);
+        self.handle_output(out);
         true
     }
 
-    pub(super) fn settle(&mut self, rng: &mut Rng) {
+    pub(super) fn run_until_idle(&mut self, rng: &mut Rng) {
         let mut left = 100_000;
-        while left > 0 && (self.fetch(rng) || self.land()) {
+        while left > 0 && (self.complete_read(rng) || self.complete_write()) {
             left -= 1;
         }
         assert!(left > 0, "the engine comes to rest");
-        assert!(self.open.is_empty(), "nothing is forgotten: {:?}", self.open);
+        assert!(self.pending.is_empty(), "nothing is forgotten: {:?}", self.pending);
     }
 
-    pub(super) fn now(&mut self, op: Op, rng: &mut Rng) -> Answer {
-        let ticket = self.ask(op);
+    pub(super) fn execute(&mut self, op: StorageOp, rng: &mut Rng) -> StorageResponse {
+        let op_id = self.submit(op);
         let mut left = 100_000;
         loop {
-            if let Some(at) = self.answers.iter().position(|(of, _)| *of == ticket) {
-                return self.answers.swap_remove(at).1;
+            if let Some(at) = self.responses.iter().position(|(of, _)| *of == op_id) {
+                return self.responses.swap_remove(at).1;
             }
             left -= 1;
-            assert!(left > 0 && (self.fetch(rng) || self.land()), "{op:?} is answered");
+            assert!(
+                left > 0 && (self.complete_read(rng) || self.complete_write()),
+                "{op:?} is answered"
+            );
         }
     }
 }

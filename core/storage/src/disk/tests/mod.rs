@@ -4,29 +4,29 @@ mod crash;
 mod driver;
 mod model;
 
-use super::engine::{Mistakes, Setting};
+use super::engine::{EngineConfig, StorageBugs};
 use super::{btree, lsm};
 
 /// Small enough that a few hundred writes fill levels and split pages.
-pub(crate) fn settings() -> [(&'static str, Setting); 3] {
+pub(crate) fn configs() -> [(&'static str, EngineConfig); 3] {
     let lsm = |compaction| {
         let (memtable, fanout, filter, block, cache) = (400, 3, 10, 120, 600);
-        Setting::Lsm(lsm::Setting { compaction, memtable, fanout, filter, block, cache })
+        EngineConfig::Lsm(lsm::LsmConfig { compaction, memtable, fanout, filter, block, cache })
     };
-    let btree = btree::Setting { page: 256, cache: 2_048, log: 1_500 };
+    let btree = btree::BtreeConfig { page: 256, cache: 2_048, log: 1_500 };
     [
-        ("levelled", lsm(lsm::Compaction::Levelled)),
-        ("tiered", lsm(lsm::Compaction::Tiered)),
-        ("b-tree", Setting::Btree(btree)),
+        ("levelled", lsm(lsm::CompactionStyle::Levelled)),
+        ("tiered", lsm(lsm::CompactionStyle::Tiered)),
+        ("b-tree", EngineConfig::Btree(btree)),
     ]
 }
 
-const NONE: Mistakes = Mistakes {
+const NO_BUGS: StorageBugs = StorageBugs {
     early_ack: false,
-    blind_filter: false,
-    early_drop: false,
+    filter_omits_tombstones: false,
+    early_tombstone_drop: false,
     early_manifest: false,
     no_journal: false,
-    early_cut: false,
-    early_collect: false,
+    early_wal_truncation: false,
+    early_gc: false,
 };

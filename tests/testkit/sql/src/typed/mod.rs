@@ -9,28 +9,28 @@ mod query;
 use shardlab_base::Rng;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    Whole,
-    Exact,
+enum ExprType {
+    Integer,
+    Numeric,
     Text,
-    Day,
-    Moment,
+    Date,
+    Timestamp,
 }
 
 /// The columns that an expression may reference.
-type Scope = [(String, Kind)];
+type Scope = [(String, ExprType)];
 
 /// The tables, which all have the same columns.
 pub const TABLES: [&str; 3] = ["t1", "t2", "t3"];
 
-const COLUMNS: [(&str, Kind); 7] = [
-    ("k", Kind::Whole),
-    ("a", Kind::Whole),
-    ("b", Kind::Whole),
-    ("n", Kind::Exact),
-    ("s", Kind::Text),
-    ("d", Kind::Day),
-    ("z", Kind::Moment),
+const COLUMNS: [(&str, ExprType); 7] = [
+    ("k", ExprType::Integer),
+    ("a", ExprType::Integer),
+    ("b", ExprType::Integer),
+    ("n", ExprType::Numeric),
+    ("s", ExprType::Text),
+    ("d", ExprType::Date),
+    ("z", ExprType::Timestamp),
 ];
 
 /// Valid SHARD BY clauses for these tables.
@@ -54,25 +54,26 @@ pub const SHARDINGS: [&str; 16] = [
 ];
 
 /// `@` stands for the table qualifier. Queries use the same predicates, so that the indexes apply.
-const PARTS: [&str; 4] = ["@a = 1", "@b > 1", "@b IS NOT NULL", "(@s = 'a' OR @a = 2)"];
+const PARTIAL_INDEX_PREDICATES: [&str; 4] =
+    ["@a = 1", "@b > 1", "@b IS NOT NULL", "(@s = 'a' OR @a = 2)"];
 
 #[derive(Debug)]
-pub struct Statements {
+pub struct StatementGenerator {
     rng: Rng,
-    names: u32,
+    alias_count: u32,
 }
 
-fn columns(alias: &str) -> Vec<(String, Kind)> {
-    COLUMNS.iter().map(|(name, kind)| (format!("{alias}.{name}"), *kind)).collect()
+fn columns(alias: &str) -> Vec<(String, ExprType)> {
+    COLUMNS.iter().map(|(name, ty)| (format!("{alias}.{name}"), *ty)).collect()
 }
 
-impl Statements {
+impl StatementGenerator {
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self { rng: Rng::derive(seed, 8), names: 0 }
+        Self { rng: Rng::derive(seed, 8), alias_count: 0 }
     }
 
-    pub fn one<T: Clone>(&mut self, list: &[T]) -> T {
+    pub fn choose<T: Clone>(&mut self, list: &[T]) -> T {
         list[self.rng.below(list.len() as u64) as usize].clone()
     }
 
@@ -80,29 +81,31 @@ impl Statements {
         self.rng.below(100) < percent
     }
 
-    fn kind(&mut self) -> Kind {
-        self.one(&COLUMNS).1
+    fn random_type(&mut self) -> ExprType {
+        self.choose(&COLUMNS).1
     }
 
     fn alias(&mut self) -> String {
-        self.names += 1;
-        format!("x{}", self.names)
+        self.alias_count += 1;
+        format!("x{}", self.alias_count)
     }
 
     /// Statements that create, index and populate a table.
-    pub fn table(&mut self, name: &str) -> Vec<String> {
+    pub fn setup_statements(&mut self, name: &str) -> Vec<String> {
         let columns =
             "k int PRIMARY KEY, a int, b bigint, n numeric(12, 1), s text, d date, z timestamptz";
-        let (key, part) =
-            (self.one(&["a", "b, a", "s", "n", "z"]), self.one(&PARTS).replace('@', ""));
-        let mut made = vec![
+        let (key, predicate) = (
+            self.choose(&["a", "b, a", "s", "n", "z"]),
+            self.choose(&PARTIAL_INDEX_PREDICATES).replace('@', ""),
+        );
+        let mut statements = vec![
             format!("CREATE TABLE {name} ({columns})"),
             format!("CREATE UNIQUE INDEX {name}_u ON {name} (a, s) WHERE b > 1"),
-            format!("CREATE INDEX {name}_p ON {name} ({key}) WHERE {part}"),
-            format!("CREATE INDEX {name}_i ON {name} ({})", self.one(&["a, b", "b", "d"])),
+            format!("CREATE INDEX {name}_p ON {name} ({key}) WHERE {predicate}"),
+            format!("CREATE INDEX {name}_i ON {name} ({})", self.choose(&["a, b", "b", "d"])),
         ];
-        made.extend((0..self.one(&[1, 8, 20, 24])).map(|_| self.insert(name)));
-        made
+        statements.extend((0..self.choose(&[1, 8, 20, 24])).map(|_| self.insert(name)));
+        statements
     }
 
     fn insert(&mut self, table: &str) -> String {
@@ -111,12 +114,12 @@ impl Statements {
     }
 
     /// A random INSERT, UPDATE or DELETE, which may violate a unique constraint.
-    pub fn change(&mut self) -> String {
-        let table = self.one(&TABLES);
+    pub fn next_dml(&mut self) -> String {
+        let table = self.choose(&TABLES);
         let scope = columns(table);
-        let (column, kind) = self.one(&COLUMNS[1..]);
-        let (value, filter) = (self.literal(kind), self.condition(&scope, 1));
-        let change = match self.rng.below(8) {
+        let (column, ty) = self.choose(&COLUMNS[1..]);
+        let (value, filter) = (self.literal(ty), self.condition(&scope, 1));
+        let sql = match self.rng.below(8) {
             0 => format!("DELETE FROM {table} WHERE k % 4 = 0 AND {filter}"),
             1..4 => format!("UPDATE {table} SET {column} = {value} WHERE k % 3 = 0 AND {filter}"),
             4 => self.insert(table) + " ON CONFLICT DO NOTHING",
@@ -126,6 +129,6 @@ impl Statements {
             6 => self.insert(table) + &format!(" ON CONFLICT (k) DO UPDATE SET {column} = {value}"),
             _ => self.insert(table),
         };
-        change + self.one(&["", " RETURNING *"])
+        sql + self.choose(&["", " RETURNING *"])
     }
 }

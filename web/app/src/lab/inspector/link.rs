@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
-use shardlab_ui::player::{Chosen, Player};
+use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::{Actions, action};
 use shardlab_ui::views::row::Rows;
 
@@ -11,21 +11,25 @@ use shardlab_ui::views::row::Rows;
 pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
     let title = format!("{from} → {to}");
     let (a, b) = (from.clone(), to.clone());
-    let rows = player.see(move |scene| {
-        let id = |name: &str| scene.nodes.iter().find(|node| node.name == name).map(|node| node.id);
+    let rows = player.watch_snapshot(move |snapshot| {
+        let id =
+            |name: &str| snapshot.nodes.iter().find(|node| node.name == name).map(|node| node.id);
         let (Some(from), Some(to)) = (id(&a), id(&b)) else { return Vec::new() };
         let mut rows = Vec::new();
         if let Some(stream) =
-            scene.streams.iter().find(|stream| stream.from == from && stream.to == to)
+            snapshot.streams.iter().find(|stream| stream.from == from && stream.to == to)
         {
             rows.push(("Keys arrived".to_owned(), unit::count(stream.keys as f64)));
-            rows.push(("Keys to go".to_owned(), unit::count(stream.left as f64)));
+            rows.push(("Keys to go".to_owned(), unit::count(stream.remaining as f64)));
             rows.push(("Bytes arrived".to_owned(), unit::bytes(stream.bytes as f64)));
             rows.push(("Rate".to_owned(), format!("{}/s", unit::bytes(stream.rate as f64))));
         }
-        let flights =
-            scene.flights.iter().filter(|flight| flight.from == from && flight.to == to).count();
-        rows.push(("Messages on their way".to_owned(), flights.to_string()));
+        let in_flight = snapshot
+            .in_flight
+            .iter()
+            .filter(|flight| flight.from == from && flight.to == to)
+            .count();
+        rows.push(("Messages on their way".to_owned(), in_flight.to_string()));
         rows
     });
     let actions = vec![
@@ -34,19 +38,19 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
         action("Slow down", "slow", format!("slow {from} -> {to} 10x")),
         action("Heal", "restart", "heal".to_owned()),
     ];
-    let ends = [from, to];
+    let endpoints = [from, to];
     view! {
         <article class="panel-part" data-role="link-panel">
             <header class="panel-part-head"><h3>{title}</h3></header>
             <Actions player=player actions=actions />
             <Rows rows=rows />
             <div class="button-row">
-                {ends
+                {endpoints
                     .into_iter()
                     .map(|name| {
                         let label = format!("Look at {name}");
                         view! {
-                            <button type="button" class="link" on:click=move |_| player.chosen.set(vec![Chosen::Node(name.clone())])>
+                            <button type="button" class="link" on:click=move |_| player.selection.set(vec![SelectedItem::Node(name.clone())])>
                                 {label}
                             </button>
                         }

@@ -1,16 +1,16 @@
 //! The inspector: state, available actions and causes of the selected items.
 
-pub mod flight;
 pub mod link;
+pub mod message;
 pub mod node;
 
 use leptos::either::EitherOf5;
 use leptos::prelude::*;
 
-use shardlab_ui::player::fact::{EventFact, What};
-use shardlab_ui::player::{Chosen, Player};
-use shardlab_ui::views::action::kills;
-use shardlab_ui::views::event::{EventList, Why};
+use shardlab_ui::player::fact::{EventCategory, EventView};
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::views::action::crash_buttons;
+use shardlab_ui::views::event::{CausalChain, EventList};
 use shardlab_ui::widgets::button::Button;
 
 /// Shows the selection; two selected items appear side by side.
@@ -18,14 +18,14 @@ use shardlab_ui::widgets::button::Button;
 pub fn Inspector(player: Player) -> impl IntoView {
     // A link may name the same item twice, and keys must be unique.
     let selection = move || {
-        let mut selection = player.chosen.get();
+        let mut selection = player.selection.get();
         selection.dedup();
         selection
     };
     view! {
         <div class="inspector" data-role="inspector">
             <Show
-                when=move || !player.chosen.with(Vec::is_empty)
+                when=move || !player.selection.with(Vec::is_empty)
                 fallback=|| {
                     view! {
                         <p class="quiet">
@@ -35,11 +35,11 @@ pub fn Inspector(player: Player) -> impl IntoView {
                 }
             >
                 <div class="inspected" class:two=move || selection().len() == 2>
-                    <For each=selection key=Chosen::write let:item>
+                    <For each=selection key=SelectedItem::encode let:item>
                         <ItemPanel player=player item=item />
                     </For>
                 </div>
-                <Button label="Deselect" class="plain small" key="Esc" on_press=move |()| player.let_go() />
+                <Button label="Deselect" class="plain small" key="Esc" on_press=move |()| player.clear_selection() />
             </Show>
         </div>
     }
@@ -47,21 +47,22 @@ pub fn Inspector(player: Player) -> impl IntoView {
 
 /// The panel for a selected item: its lab's own if there is one, otherwise the generic one.
 #[component]
-fn ItemPanel(player: Player, item: Chosen) -> impl IntoView {
-    if let Some(panel) = player.labs.views.iter().find_map(|bench| (bench.inspect)(player, &item)) {
+fn ItemPanel(player: Player, item: SelectedItem) -> impl IntoView {
+    if let Some(panel) = player.labs.views.iter().find_map(|lab_ui| (lab_ui.inspect)(player, &item))
+    {
         return EitherOf5::A(panel);
     }
     match item {
-        Chosen::Node(name) | Chosen::Entry(name, _) => {
+        SelectedItem::Node(name) | SelectedItem::LogEntry(name, _) => {
             EitherOf5::B(view! { <node::NodePanel player=player name=name /> })
         }
-        Chosen::Link(from, to) => {
+        SelectedItem::Link(from, to) => {
             EitherOf5::C(view! { <link::LinkPanel player=player from=from to=to /> })
         }
-        Chosen::Flight(seq) => {
-            EitherOf5::D(view! { <flight::FlightPanel player=player seq=seq /> })
+        SelectedItem::Message(seq) => {
+            EitherOf5::D(view! { <message::FlightPanel player=player seq=seq /> })
         }
-        Chosen::Event(seq) => EitherOf5::E(view! { <EventPanel player=player seq=seq /> }),
+        SelectedItem::Event(seq) => EitherOf5::E(view! { <EventPanel player=player seq=seq /> }),
     }
 }
 
@@ -69,30 +70,32 @@ fn ItemPanel(player: Player, item: Chosen) -> impl IntoView {
 #[component]
 fn EventPanel(player: Player, seq: u32) -> impl IntoView {
     // A link may name an event that has not been simulated yet.
-    let event = player.watch_slowly(move |session| session.event(seq));
+    let event = player.watch_run(move |session| session.event(seq));
     move || event_panel(player, seq, event.get())
 }
 
-fn event_panel(player: Player, seq: u32, event: Option<EventFact>) -> impl IntoView {
-    let stale = player.read(|session| session.story_of(seq));
-    let arrival = event.as_ref().filter(|it| matches!(it.what, What::Delivered | What::Lost));
+fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoView {
+    let stale_read_events = player.read(|session| session.explain_event(seq));
+    let arrival = event
+        .as_ref()
+        .filter(|it| matches!(it.category, EventCategory::Delivered | EventCategory::Lost));
     let sent = player.read(|session| session.event(arrival?.cause?));
     view! {
         <article class="panel-part" data-role="event-panel">
             <h3>{format!("Event {seq}")}</h3>
-            {event.as_ref().filter(|event| event.what == What::Explained).map(|event| view! {
+            {event.as_ref().filter(|event| event.category == EventCategory::Explained).map(|event| view! {
                 <pre class="explain" data-role="explain" tabindex="0">{event.text.clone()}</pre>
             })}
-            {(!stale.is_empty()).then(|| view! {
+            {(!stale_read_events.is_empty()).then(|| view! {
                 <div class="why" data-role="stale-why">
                     <h3>"Why was this read stale?"</h3>
-                    <div class="chain"><EventList player=player events=stale /></div>
+                    <div class="chain"><EventList player=player events=stale_read_events /></div>
                 </div>
             })}
-            {event.as_ref().filter(|it| matches!(it.what, What::Sent(_) | What::Delivered | What::Landed)).map(|it| kills(player, &it.place, it.at.0, "this"))}
-            {sent.filter(|it| matches!(it.what, What::Sent(_))).map(|it| kills(player, &it.place, it.at.0, "it leaves"))}
+            {event.as_ref().filter(|it| matches!(it.category, EventCategory::Sent(_) | EventCategory::Delivered | EventCategory::WriteCompleted)).map(|it| crash_buttons(player, &it.node_name, it.at.0, "this"))}
+            {sent.filter(|it| matches!(it.category, EventCategory::Sent(_))).map(|it| crash_buttons(player, &it.node_name, it.at.0, "it leaves"))}
             <EventList player=player events=Vec::from_iter(event.clone()) />
-            <Why player=player seq=seq />
+            <CausalChain player=player seq=seq />
         </article>
     }
 }

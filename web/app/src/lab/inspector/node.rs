@@ -4,63 +4,76 @@ use leptos::prelude::*;
 
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{EventFact, Lane, NodeFact, Role, Time};
-use shardlab_ui::views::action::{Actions, action, of_node};
-use shardlab_ui::views::event::{EventList, Why};
+use shardlab_ui::player::fact::{EventView, NodeSnapshot, Role, Time, TimelineLane};
+use shardlab_ui::views::action::{Actions, action, node_actions};
+use shardlab_ui::views::display;
+use shardlab_ui::views::event::{CausalChain, EventList};
 use shardlab_ui::views::row::Rows;
-use shardlab_ui::views::word;
 
-const BACK: u32 = 600;
-const WORDS: usize = 6;
+const LOOKBACK_EVENTS: u32 = 600;
+const MAX_RECENT_EVENTS: usize = 6;
 
 #[component]
 pub fn NodePanel(player: Player, name: String) -> impl IntoView {
-    let wanted = name.clone();
-    let fact =
-        player.see(move |scene| scene.nodes.iter().find(|node| node.name == wanted).cloned());
-    let figures = Memo::new(move |_| fact.with(|fact| fact.as_ref().map(rows).unwrap_or_default()));
+    let node_name = name.clone();
+    let current = player.watch_snapshot(move |snapshot| {
+        snapshot.nodes.iter().find(|node| node.name == node_name).cloned()
+    });
+    let metric_rows =
+        Memo::new(move |_| current.with(|current| current.as_ref().map(rows).unwrap_or_default()));
     let state_rows = Memo::new(move |_| {
-        fact.with(|fact| fact.as_ref().map(|node| node.state.clone()).unwrap_or_default())
+        current.with(|current| current.as_ref().map(|node| node.state.clone()).unwrap_or_default())
     });
     let details = Memo::new(move |_| {
-        fact.with(|fact| {
-            player.labs.views.iter().find_map(|bench| (bench.node)(player, fact.as_ref()?))
+        current.with(|current| {
+            player
+                .labs
+                .views
+                .iter()
+                .find_map(|lab_ui| (lab_ui.node_details)(player, current.as_ref()?))
         })
     });
     let actions = Memo::new(move |_| {
-        let Some(node) = fact.get() else { return Vec::new() };
-        let mut list = of_node(&node);
+        let Some(node) = current.get() else { return Vec::new() };
+        let mut list = node_actions(&node);
         list.extend(details.get().into_iter().flat_map(|details| details.actions));
-        let owns = matches!(node.role, Role::Storage | Role::Replica);
-        if owns && player.scene.with(|scene| !scene.cuts.is_empty()) {
+        let stores_data = matches!(node.role, Role::Storage | Role::Replica);
+        if stores_data && player.snapshot.with(|snapshot| !snapshot.partitions.is_empty()) {
             list.push(action("Heal", "restart", "heal".to_owned()));
         }
         list
     });
     let state = Memo::new(move |_| {
-        let told = details.with(|details| details.as_ref().map(|details| details.state));
-        told.or_else(|| {
-            fact.with(|fact| fact.as_ref().map(|node| (word::meaning(node), word::doing(node))))
-        })
-        .unwrap_or(("rest", "not here at this moment"))
+        let lab_state = details.with(|details| details.as_ref().map(|details| details.state));
+        lab_state
+            .or_else(|| {
+                current.with(|current| {
+                    current
+                        .as_ref()
+                        .map(|node| (display::status_class(node), display::status_label(node)))
+                })
+            })
+            .unwrap_or(("rest", "not here at this moment"))
     });
-    let asked = RwSignal::new(false);
-    let last = Memo::new(move |_| {
-        player.beat.track();
-        let id = fact.with(|fact| fact.as_ref().map(|node| node.id));
+    let show_causes = RwSignal::new(false);
+    let recent = Memo::new(move |_| {
+        player.throttled_revision.track();
+        let id = current.with(|current| current.as_ref().map(|node| node.id));
         id.map_or_else(Vec::new, |id| {
             player.read(|session| {
                 let end = session.seq_after(Time(session.now().0));
-                let start = end.saturating_sub(BACK);
-                let mut lines = session.events(start, end - start);
-                lines.retain(|event| event.node == id);
-                lines.reverse();
-                lines.truncate(WORDS);
-                lines
+                let start = end.saturating_sub(LOOKBACK_EVENTS);
+                let mut events = session.events(start, end - start);
+                events.retain(|event| event.node == id);
+                events.reverse();
+                events.truncate(MAX_RECENT_EVENTS);
+                events
             })
         })
     });
-    let explained = Memo::new(move |_| last.with(|last| newest(last)).filter(|_| asked.get()));
+    let explained = Memo::new(move |_| {
+        recent.with(|recent| event_to_explain(recent)).filter(|_| show_causes.get())
+    });
     view! {
         <article class="panel-part" data-role="node-panel" data-node=name.clone()>
             <header class="panel-part-head">
@@ -68,33 +81,33 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
                 <span class=move || format!("state {}", state.get().0)>{move || state.get().1}</span>
             </header>
             <Actions player=player actions=actions />
-            <Rows rows=figures />
+            <Rows rows=metric_rows />
             <Show when=move || !state_rows.with(Vec::is_empty)>
                 <h4>"What it believes"</h4>
                 <Rows rows=state_rows />
             </Show>
-            <Show when=move || !last.with(Vec::is_empty)>
+            <Show when=move || !recent.with(Vec::is_empty)>
                 <h4>"What it last did and heard"</h4>
-                <EventList player=player events=last />
-                <button type="button" class="link" data-role="why" on:click=move |_| asked.update(|asked| *asked = !*asked)>
-                    {move || if asked.get() { "Close the causes" } else { "Why? The causes of the newest" }}
+                <EventList player=player events=recent />
+                <button type="button" class="link" data-role="why" on:click=move |_| show_causes.update(|show_causes| *show_causes = !*show_causes)>
+                    {move || if show_causes.get() { "Close the causes" } else { "Why? The causes of the newest" }}
                 </button>
-                {move || explained.get().map(|seq| view! { <Why player=player seq=seq /> })}
+                {move || explained.get().map(|seq| view! { <CausalChain player=player seq=seq /> })}
             </Show>
         </article>
     }
 }
 
 /// The latest annotation or fault, or else the latest event. `events` is ordered newest first.
-fn newest(events: &[EventFact]) -> Option<u32> {
+fn event_to_explain(events: &[EventView]) -> Option<u32> {
     events
         .iter()
-        .find(|event| matches!(event.lane, Lane::Note | Lane::Fault))
+        .find(|event| matches!(event.lane, TimelineLane::Protocol | TimelineLane::Fault))
         .or_else(|| events.first())
         .map(|event| event.seq)
 }
 
-fn rows(node: &NodeFact) -> Vec<(String, String)> {
+fn rows(node: &NodeSnapshot) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
     // Nodes of the shard and SQL labs do not report key counts.
@@ -103,18 +116,18 @@ fn rows(node: &NodeFact) -> Vec<(String, String)> {
         add("Bytes", unit::bytes(node.bytes as f64));
         add("Share of the map", unit::percent(f64::from(node.share) / 1e6));
         if node.weight != 100 {
-            add("Weight", unit::digits(f64::from(node.weight) / 100.0));
+            add("Weight", unit::significant(f64::from(node.weight) / 100.0));
         }
     }
-    if node.unsafe_writes > 0 {
-        add("Writes not yet on its disk", unit::count(f64::from(node.unsafe_writes)));
+    if node.unsynced_writes > 0 {
+        add("Writes not yet on its disk", unit::count(f64::from(node.unsynced_writes)));
     }
     if let Some(queue) = node.queue {
         add("Messages in line", unit::count(f64::from(queue)));
         add("Busy so far", unit::percent(f64::from(node.busy) / 1e6));
     }
-    if !node.ails.is_empty() {
-        add("Its machine", node.ails.join(", "));
+    if !node.fault_labels.is_empty() {
+        add("Its machine", node.fault_labels.join(", "));
     }
     if node.clock_error != 0 {
         add("Clock ahead by", unit::time(node.clock_error as f64));

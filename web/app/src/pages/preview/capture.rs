@@ -78,7 +78,7 @@ fn card_verdict(session: &Session) -> Option<CardVerdict> {
     // An expected violation is the point of its scenario, so it takes precedence.
     let caught = measured.clone().find(|verdict| verdict.outcome() == Outcome::Caught);
     let verdict = caught.or_else(|| measured.next())?;
-    let (class, sign, _) = verdicts::state(verdict.outcome());
+    let (class, sign, _) = verdicts::outcome_style(verdict.outcome());
     Some(CardVerdict {
         class: class.to_owned(),
         sign: sign.to_owned(),

@@ -3,7 +3,7 @@
 use js_sys::Uint8Array;
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shardlab_layout::history::Story;
+use shardlab_layout::history::HistoryReport;
 use shardlab_layout::unit;
 use shardlab_worker::history::{HistoryJob, HistoryResponse, ImportError, Selection};
 use shardlab_worker::{Bytes, Request, Worker};
@@ -16,7 +16,7 @@ const MAX_FILE_BYTES: f64 = 64_000_000.0;
 pub(super) struct Import {
     /// Empty while the run's own history is shown.
     pub(super) name: RwSignal<String>,
-    pub(super) story: RwSignal<Option<Story>>,
+    pub(super) story: RwSignal<Option<HistoryReport>>,
     /// Operations checked and operations in total.
     pub(super) progress: RwSignal<(u32, u32)>,
     /// Set once the check has finished.

@@ -2,8 +2,8 @@
 //!
 //! The editor is language-agnostic; the caller supplies highlighting, diagnostics and completions.
 
-pub mod offer;
-pub mod print;
+pub mod completion;
+pub mod highlight;
 
 use leptos::html;
 use leptos::prelude::*;
@@ -11,13 +11,13 @@ use std::time::Duration;
 use wasm_bindgen::JsCast;
 use web_sys::{Event, InputEvent, KeyboardEvent};
 
-pub use offer::Offer;
-pub use print::{Problem, Stretch};
+pub use completion::CompletionItem;
+pub use highlight::{EditorDiagnostic, HighlightSpan};
 
-use offer::OfferList;
-use print::Print;
+use completion::CompletionList;
+use highlight::HighlightedText;
 
-const REST: Duration = Duration::from_millis(140);
+const DEBOUNCE: Duration = Duration::from_millis(140);
 
 #[component]
 pub fn Editor(
@@ -26,13 +26,13 @@ pub fn Editor(
     text: Signal<String>,
     /// Computes highlight spans.
     #[prop(into)]
-    stretches: Callback<String, Vec<Stretch>>,
+    stretches: Callback<String, Vec<HighlightSpan>>,
     /// Diagnostics for the committed text.
     #[prop(into)]
-    problems: Signal<Vec<Problem>>,
+    problems: Signal<Vec<EditorDiagnostic>>,
     /// Computes completions at a byte offset.
     #[prop(into)]
-    offers: Callback<(String, usize), Vec<Offer>>,
+    offers: Callback<(String, usize), Vec<CompletionItem>>,
     /// Maximum bytes per insertion, checked before the browser lays the text out.
     most: usize,
     /// One-based line to mark as current.
@@ -47,74 +47,74 @@ pub fn Editor(
 ) -> impl IntoView {
     let draft = RwSignal::new(text.get_untracked());
     let field = NodeRef::<html::Textarea>::new();
-    let choice = RwSignal::new((Vec::<Offer>::new(), 0_usize));
-    let pending = StoredValue::new(0_u64);
+    let completions = RwSignal::new((Vec::<CompletionItem>::new(), 0_usize));
+    let generation = StoredValue::new(0_u64);
     Effect::new(move || {
-        let outside = text.get();
-        if outside != draft.get_untracked() {
-            pending.update_value(|count| *count += 1);
-            draft.set(outside);
-            choice.set((Vec::new(), 0));
+        let external = text.get();
+        if external != draft.get_untracked() {
+            generation.update_value(|count| *count += 1);
+            draft.set(external);
+            completions.set((Vec::new(), 0));
         }
     });
-    let submit = move |now: String| {
-        pending.update_value(|count| *count += 1);
-        let mine = pending.get_value();
-        draft.set(now.clone());
+    let submit = move |value: String| {
+        generation.update_value(|count| *count += 1);
+        let scheduled = generation.get_value();
+        draft.set(value.clone());
         set_timeout(
             move || {
-                if pending.try_get_value() == Some(mine) {
-                    on_edit.run(now);
+                if generation.try_get_value() == Some(scheduled) {
+                    on_edit.run(value);
                 }
             },
-            REST,
+            DEBOUNCE,
         );
     };
     let caret = move || {
         field.get_untracked().and_then(|area| area.selection_start().ok().flatten()).unwrap_or(0)
             as usize
     };
-    let refused = RwSignal::new(None::<String>);
+    let size_error = RwSignal::new(None::<String>);
     let before_input = move |event: InputEvent| {
-        let bytes = event.data().map_or(0, |words| words.len());
+        let bytes = event.data().map_or(0, |content| content.len());
         let too_many = bytes > most;
         if too_many {
             event.prevent_default();
-        } else if refused.with_untracked(Option::is_none) {
+        } else if size_error.with_untracked(Option::is_none) {
             return;
         }
-        refused.set(too_many.then(|| {
+        size_error.set(too_many.then(|| {
             let (bytes, most) = (bytes.div_ceil(1024), most / 1024);
             format!("{bytes} kB were not taken in: a text has at most {most} kB.")
         }));
     };
-    let input = move |event: Event| {
-        let now = event_target_value(&event);
-        let at = byte_of(&now, caret());
-        let typed = now[..at].chars().next_back().is_some_and(char::is_alphanumeric);
-        choice.set((if typed { offers.run((now.clone(), at)) } else { Vec::new() }, 0));
-        submit(now);
+    let on_input = move |event: Event| {
+        let value = event_target_value(&event);
+        let at = utf16_to_byte_offset(&value, caret());
+        let typed = value[..at].chars().next_back().is_some_and(char::is_alphanumeric);
+        completions.set((if typed { offers.run((value.clone(), at)) } else { Vec::new() }, 0));
+        submit(value);
     };
-    let take = move |offer: Offer| {
+    let accept = move |completion: CompletionItem| {
         let before = draft.get_untracked();
-        let (start, end) = (offer.start.min(before.len()), offer.end.min(before.len()));
+        let (start, end) = (completion.start.min(before.len()), completion.end.min(before.len()));
         if !before.is_char_boundary(start) || !before.is_char_boundary(end) || start > end {
             return;
         }
-        let now = format!("{}{}{}", &before[..start], offer.word, &before[end..]);
-        let place =
-            u32::try_from(now[..start + offer.word.len()].encode_utf16().count()).unwrap_or(0);
-        choice.set((Vec::new(), 0));
+        let value = format!("{}{}{}", &before[..start], completion.text, &before[end..]);
+        let position = u32::try_from(value[..start + completion.text.len()].encode_utf16().count())
+            .unwrap_or(0);
+        completions.set((Vec::new(), 0));
         if let Some(area) = field.get_untracked() {
-            area.set_value(&now);
-            let _ = area.set_selection_range(place, place);
+            area.set_value(&value);
+            let _ = area.set_selection_range(position, position);
             let _ = area.focus();
         }
-        submit(now);
+        submit(value);
     };
-    let key = move |event: KeyboardEvent| {
+    let on_keydown = move |event: KeyboardEvent| {
         event.stop_propagation();
-        let (list, at) = choice.get_untracked();
+        let (list, at) = completions.get_untracked();
         let command = event.ctrl_key() || event.meta_key();
         match event.key().as_str() {
             "z" | "Z" if command => {
@@ -127,23 +127,24 @@ pub fn Editor(
             }
             " " if command => {
                 event.prevent_default();
-                let now = draft.get_untracked();
-                let place = byte_of(&now, caret());
-                choice.set((offers.run((now, place)), 0));
+                let value = draft.get_untracked();
+                let position = utf16_to_byte_offset(&value, caret());
+                completions.set((offers.run((value, position)), 0));
             }
             "ArrowDown" if !list.is_empty() => {
                 event.prevent_default();
-                choice.update(|choice| choice.1 = (at + 1) % list.len());
+                completions.update(|completions| completions.1 = (at + 1) % list.len());
             }
             "ArrowUp" if !list.is_empty() => {
                 event.prevent_default();
-                choice.update(|choice| choice.1 = (at + list.len() - 1) % list.len());
+                completions
+                    .update(|completions| completions.1 = (at + list.len() - 1) % list.len());
             }
             "Enter" | "Tab" if !list.is_empty() => {
                 event.prevent_default();
-                take(list[at].clone());
+                accept(list[at].clone());
             }
-            "Escape" if !list.is_empty() => choice.set((Vec::new(), 0)),
+            "Escape" if !list.is_empty() => completions.set((Vec::new(), 0)),
             "Escape" => {
                 if let Some(area) =
                     event.target().and_then(|target| target.dyn_into::<web_sys::HtmlElement>().ok())
@@ -151,21 +152,24 @@ pub fn Editor(
                     let _ = area.blur();
                 }
             }
-            "ArrowLeft" | "ArrowRight" | "Home" | "End" => choice.set((Vec::new(), 0)),
+            "ArrowLeft" | "ArrowRight" | "Home" | "End" => completions.set((Vec::new(), 0)),
             _ => {}
         }
     };
-    let place = Memo::new(move |_| {
-        choice
-            .with(|choice| choice.0.first().map(|offer| line_and_column(&draft.get(), offer.start)))
+    let position = Memo::new(move |_| {
+        completions.with(|completions| {
+            completions.0.first().map(|completion| line_and_column(&draft.get(), completion.start))
+        })
     });
     let jump = move |(start, end): (usize, usize)| {
         let Some(area) = field.get_untracked() else { return };
-        let now = draft.get_untracked();
+        let value = draft.get_untracked();
         let units = |byte: usize| {
-            let byte =
-                (0..=byte.min(now.len())).rev().find(|at| now.is_char_boundary(*at)).unwrap_or(0);
-            u32::try_from(now[..byte].encode_utf16().count()).unwrap_or(0)
+            let byte = (0..=byte.min(value.len()))
+                .rev()
+                .find(|at| value.is_char_boundary(*at))
+                .unwrap_or(0);
+            u32::try_from(value[..byte].encode_utf16().count()).unwrap_or(0)
         };
         let _ = area.focus();
         let _ = area.set_selection_range(units(start), units(end));
@@ -174,7 +178,7 @@ pub fn Editor(
         <div class="editor" data-role="editor">
             <div class="editor-scroll" tabindex="-1">
                 <div class="editor-sheet">
-                    <Print draft=draft stretches=stretches problems=problems current=current />
+                    <HighlightedText draft=draft stretches=stretches problems=problems current=current />
                     <textarea
                         class="editor-field"
                         node_ref=field
@@ -186,17 +190,17 @@ pub fn Editor(
                         wrap="off"
                         prop:value=move || draft.get()
                         on:beforeinput=before_input
-                        on:input=input
-                        on:keydown=key
+                        on:input=on_input
+                        on:keydown=on_keydown
                         on:blur=move |_| {
-                            set_timeout(move || { choice.try_set((Vec::new(), 0)); }, Duration::from_millis(180));
+                            set_timeout(move || { completions.try_set((Vec::new(), 0)); }, Duration::from_millis(180));
                         }
                     ></textarea>
-                    <OfferList choice=choice place=place on_take=Callback::new(take) />
+                    <CompletionList choice=completions place=position on_take=Callback::new(accept) />
                 </div>
             </div>
             <ul class="editor-problems" id="editor-problems" data-role="problems">
-                {move || refused.get().map(|words| view! { <li class="editor-problem"><span role="alert">{words}</span></li> })}
+                {move || size_error.get().map(|content| view! { <li class="editor-problem"><span role="alert">{content}</span></li> })}
                 {move || {
                     problems
                         .get()
@@ -204,8 +208,8 @@ pub fn Editor(
                         .map(|problem| {
                             let span = (problem.start, problem.end);
                             let fix = problem.fix.clone();
-                            let fixed = move |word: String| {
-                                take(Offer { word, note: String::new(), start: span.0, end: span.1 });
+                            let apply_fix = move |word: String| {
+                                accept(CompletionItem { text: word, detail: String::new(), start: span.0, end: span.1 });
                             };
                             view! {
                                 <li class="editor-problem" data-line=problem.line>
@@ -221,7 +225,7 @@ pub fn Editor(
                                                     type="button"
                                                     class="button small"
                                                     data-role="did-you-mean"
-                                                    on:click=move |_| fixed(word.clone())
+                                                    on:click=move |_| apply_fix(word.clone())
                                                 >
                                                     {format!("Write “{shown}”")}
                                                 </button>
@@ -237,13 +241,13 @@ pub fn Editor(
     }
 }
 
-fn byte_of(text: &str, units: usize) -> usize {
+fn utf16_to_byte_offset(text: &str, units: usize) -> usize {
     let mut seen = 0;
-    for (byte, letter) in text.char_indices() {
+    for (byte, ch) in text.char_indices() {
         if seen >= units {
             return byte;
         }
-        seen += letter.len_utf16();
+        seen += ch.len_utf16();
     }
     text.len()
 }
@@ -261,9 +265,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_are_translated() {
-        assert_eq!(byte_of("aé𝄞b", 4), 7);
-        assert_eq!(byte_of("ab", 99), 2);
+    fn converts_offsets() {
+        assert_eq!(utf16_to_byte_offset("aé𝄞b", 4), 7);
+        assert_eq!(utf16_to_byte_offset("ab", 99), 2);
         assert_eq!(line_and_column("one\ntwo", 6), (1, 2));
         assert_eq!(line_and_column("é", 1), (0, 0));
     }

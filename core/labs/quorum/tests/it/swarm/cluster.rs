@@ -2,76 +2,79 @@
 
 use std::rc::Rc;
 
-use shardlab_base::{NodeId, Rng, Span};
+use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_lab_quorum::bugs::Bug;
-use shardlab_lab_quorum::law::{Law, Watch};
+use shardlab_lab_quorum::invariants::{QuorumChecker, QuorumInvariant};
 use shardlab_lab_quorum::layout::Layout;
-use shardlab_lab_quorum::reach::{ClientConfig, Start};
-use shardlab_lab_quorum::{Config, Note, Process, Request, Spec};
-use shardlab_quorum::{Level, Site};
-use shardlab_runtime::client::Noted;
-use shardlab_sim::{Cut, DiskProfile, Event, Kind, LinkProfile, Power, Side, World};
+use shardlab_lab_quorum::router::{ClientConfig, QuorumRouterConfig};
+use shardlab_lab_quorum::{Config, Process, QuorumEvent, Request, Spec};
+use shardlab_quorum::{ConsistencyLevel, NodeLocation};
+use shardlab_runtime::client::NodeEvent;
+use shardlab_sim::{
+    DiskProfile, Event, LinkProfile, NetworkPartition, NodeSelector, PowerState, SimEventKind,
+    World,
+};
 use shardlab_storage::{Key, Value};
 
-use super::LAWS;
-use super::faults::WEATHER;
+use super::INVARIANTS;
+use super::faults::EXTRA_FAULT_KINDS;
 
 const STEPS: u32 = 80;
 pub(super) const CLIENTS: u32 = 3;
 
 /// Counts that show whether a run exercised each mechanism.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Seen {
+pub(super) struct Coverage {
     pub(super) reads: u64,
     pub(super) losses: u64,
-    pub(super) healed: u64,
+    pub(super) reconverged: u64,
     pub(super) deletes: u64,
     pub(super) siblings: u64,
     pub(super) repairs: u64,
     pub(super) hints: u64,
-    pub(super) handed: u64,
-    pub(super) differing: u64,
-    pub(super) collected: u64,
-    pub(super) unmet: u64,
+    pub(super) hints_delivered: u64,
+    pub(super) tree_diffs: u64,
+    pub(super) tombstones_purged: u64,
+    pub(super) quorum_failures: u64,
     pub(super) wiped: u64,
     /// `LOCAL_QUORUM` reads required to observe the last write.
-    pub(super) near: u64,
+    pub(super) local_reads: u64,
     /// Injections per kind of extra fault.
-    pub(super) weather: [u64; WEATHER],
+    pub(super) extra_faults: [u64; EXTRA_FAULT_KINDS],
     pub(super) events: u64,
 }
 
-pub(super) struct Day {
+pub(super) struct SwarmRun {
     pub(super) world: World<Process>,
     pub(super) rng: Rng,
-    pub(super) laws: Watch,
-    pub(super) seen: Seen,
+    pub(super) checker: QuorumChecker,
+    pub(super) coverage: Coverage,
     pub(super) nodes: u32,
     pub(super) spec: Spec,
     pub(super) regions: u32,
-    pub(super) is_wild: bool,
-    pub(super) may_lose: bool,
+    pub(super) has_extra_faults: bool,
+    pub(super) may_lose_disk: bool,
     pub(super) value: u32,
 }
 
-impl Day {
+impl SwarmRun {
     fn new(seed: u64, bugs: &[Bug]) -> Self {
         let mut rng = Rng::derive(seed, 17);
-        let is_wild = seed % 2 == 1;
+        let has_extra_faults = seed % 2 == 1;
         let regions = if seed % 4 == 3 { 2 + (seed / 4 % 2) as u32 } else { 1 };
         // Two regions have three copies each, and three have two.
         let replicas = if regions > 1 { 6 } else { 3 };
         let nodes = replicas + rng.below(4) as u32;
         let spec = Spec {
             replicas,
-            lww: rng.chance(500_000),
-            sloppy: rng.chance(400_000),
-            read_repair: rng.chance(700_000),
-            hints: rng.chance(800_000),
-            entropy: Some(Span::millis(300)),
-            grace: Span::seconds(2),
-            hints_last: Span::millis(1_500),
-            hint_room: 40,
+            lww: rng.bernoulli(500_000),
+            sloppy: rng.bernoulli(400_000),
+            read_repair: rng.bernoulli(700_000),
+            hints: rng.bernoulli(800_000),
+            anti_entropy_interval: Some(Duration::millis(300)),
+            gc_grace: Duration::seconds(2),
+            hint_ttl: Duration::millis(1_500),
+            max_hints: 40,
             read: [None, Some(1), Some(3)][rng.below(6).saturating_sub(3) as usize],
             ..Spec::default()
         };
@@ -81,78 +84,94 @@ impl Day {
             reorder: 10_000,
             ..LinkProfile::default()
         };
-        let site = |node: u32| Site { region: node % regions, rack: 0 };
-        let row: Vec<(NodeId, Rc<str>, Site)> =
+        let site = |node: u32| NodeLocation { region: node % regions, rack: 0 };
+        let members: Vec<(NodeId, Rc<str>, NodeLocation)> =
             (0..nodes).map(|node| (NodeId(node), format!("n{node}").into(), site(node))).collect();
-        let layout = Rc::new(Layout::new(&row, spec.replicas as usize));
+        let layout = Rc::new(Layout::new(&members, spec.replicas as usize));
         let mut world = World::new(seed, links);
-        let config = Rc::new(spec.build(layout.clone(), bugs));
+        let config = Rc::new(spec.node_config(layout.clone(), bugs));
         for node in 0..nodes {
             world.add(u64::from(node), Config::Node(config.clone()), DiskProfile::default());
         }
         for client in 0..CLIENTS {
-            let start = Start {
+            let start = QuorumRouterConfig {
                 layout: layout.clone(),
                 lww: spec.lww,
                 sloppy: spec.sloppy,
                 region: client % regions,
-                reads: spec.reads(),
-                writes: spec.writes(),
+                read_quorum: spec.read_quorum(),
+                write_quorum: spec.write_quorum(),
             };
-            let config = Rc::new(ClientConfig::new((Span::millis(150), Span::millis(800)), start));
+            let config =
+                Rc::new(ClientConfig::new((Duration::millis(150), Duration::millis(800)), start));
             world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
         }
-        let (laws, seen) = (Watch::default(), Seen::default());
-        let may_lose = spec.writes() > 1;
-        let mut day =
-            Self { world, rng, laws, seen, nodes, spec, regions, is_wild, may_lose, value: 0 };
+        let (checker, coverage) = (QuorumChecker::default(), Coverage::default());
+        let may_lose_disk = spec.write_quorum() > 1;
+        let mut run = Self {
+            world,
+            rng,
+            checker,
+            coverage,
+            nodes,
+            spec,
+            regions,
+            has_extra_faults,
+            may_lose_disk,
+            value: 0,
+        };
         for node in 0..nodes + CLIENTS {
-            day.act(|world, out| world.start(NodeId(node), out));
+            run.apply(|world, out| world.start(NodeId(node), out));
         }
-        day
+        run
     }
 
-    pub(super) fn act(&mut self, act: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
+    pub(super) fn apply(
+        &mut self,
+        apply: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>),
+    ) {
         let mut out = Vec::new();
-        act(&mut self.world, &mut out);
-        self.seen.events += out.len() as u64;
+        apply(&mut self.world, &mut out);
+        self.coverage.events += out.len() as u64;
         for event in &out {
-            let Kind::Noted(Noted::Own(note)) = &event.kind else { continue };
-            self.laws.fold(event.node, event.at, event.seq, note);
-            match note {
-                Note::Siblings { .. } => self.seen.siblings += 1,
-                Note::Repairs { .. } => self.seen.repairs += 1,
-                Note::Kept { .. } => self.seen.hints += 1,
-                Note::HandedOver { .. } => self.seen.handed += 1,
-                Note::Compared { differ: 1.., .. } => self.seen.differing += 1,
-                Note::Collected(_) => self.seen.collected += 1,
-                Note::Unmet { .. } => self.seen.unmet += 1,
+            let SimEventKind::Traced(NodeEvent::Lab(traced)) = &event.kind else { continue };
+            self.checker.observe(event.node, event.at, event.seq, traced);
+            match traced {
+                QuorumEvent::Siblings { .. } => self.coverage.siblings += 1,
+                QuorumEvent::ReadRepair { .. } => self.coverage.repairs += 1,
+                QuorumEvent::HintStored { .. } => self.coverage.hints += 1,
+                QuorumEvent::HintDelivered { .. } => self.coverage.hints_delivered += 1,
+                QuorumEvent::TreesCompared { differing_leaves: 1.., .. } => {
+                    self.coverage.tree_diffs += 1
+                }
+                QuorumEvent::TombstonePurged(_) => self.coverage.tombstones_purged += 1,
+                QuorumEvent::QuorumFailed { .. } => self.coverage.quorum_failures += 1,
                 _ => {}
             }
         }
     }
 
-    pub(super) fn run(&mut self, span: Span) {
-        let until = self.world.now() + span;
-        self.act(|world, out| {
-            while world.due().is_some_and(|due| due <= until) {
+    pub(super) fn run(&mut self, duration: Duration) {
+        let until = self.world.now() + duration;
+        self.apply(|world, out| {
+            while world.next_due().is_some_and(|due| due <= until) {
                 world.step(out);
             }
-            world.wait(until);
+            world.advance_to(until);
         });
     }
 
-    fn node(&mut self) -> NodeId {
+    fn random_node(&mut self) -> NodeId {
         NodeId(self.rng.below(u64::from(self.nodes)) as u32)
     }
 
-    pub(super) fn operate(&mut self) {
+    pub(super) fn submit_random_op(&mut self) {
         let client = NodeId(self.nodes + self.rng.below(u64::from(CLIENTS)) as u32);
         let key = Key::new(&format!("k{}", self.rng.below(4)));
         let level = match self.rng.below(8) {
-            2..=5 if self.regions > 1 => Some(Level::LocalQuorum),
-            0 => Some(Level::One),
-            1 => Some(Level::All),
+            2..=5 if self.regions > 1 => Some(ConsistencyLevel::LocalQuorum),
+            0 => Some(ConsistencyLevel::One),
+            1 => Some(ConsistencyLevel::All),
             _ => None,
         };
         let request = match self.rng.below(8) {
@@ -162,89 +181,92 @@ impl Day {
                 let value = Value::Filler { stamp: self.value, bytes: 8 };
                 Request::Put(key, Box::new(value), level)
             }
-            _ => Request::Put(key, Box::new(Value::Gone), level),
+            _ => Request::Put(key, Box::new(Value::Tombstone), level),
         };
-        self.act(|world, out| {
+        self.apply(|world, out| {
             world.request(client, request, out);
         });
     }
     fn step(&mut self) {
-        let node = self.node();
-        if self.is_wild && self.rng.chance(200_000) {
-            self.befall(node);
+        let node = self.random_node();
+        if self.has_extra_faults && self.rng.bernoulli(200_000) {
+            self.inject_extra_fault(node);
             return;
         }
         match self.rng.below(24) {
-            0 => self.act(|world, out| world.crash(node, out)),
+            0 => self.apply(|world, out| world.crash(node, out)),
             1 | 2 => self.start(node),
-            3 => self.act(|world, out| world.pause(node, out)),
-            4 | 5 => self.act(|world, out| world.resume(node, out)),
+            3 => self.apply(|world, out| world.pause(node, out)),
+            4 | 5 => self.apply(|world, out| world.resume(node, out)),
             6 => {
                 let alone = Vec::from([node]);
-                let one_way = self.rng.chance(300_000);
-                let cut =
-                    Cut { left: Side::These(alone.clone()), right: Side::AllBut(alone), one_way };
-                self.act(|world, out| world.cut(cut, out));
+                let one_way = self.rng.bernoulli(300_000);
+                let partition = NetworkPartition {
+                    left: NodeSelector::Only(alone.clone()),
+                    right: NodeSelector::AllExcept(alone),
+                    one_way,
+                };
+                self.apply(|world, out| world.partition(partition, out));
             }
-            7 | 8 => self.act(World::heal),
-            9 if self.may_lose => {
+            7 | 8 => self.apply(World::heal),
+            9 if self.may_lose_disk => {
                 // A write may be on only W disks, so lose at most one.
-                self.may_lose = false;
-                self.seen.wiped += 1;
-                self.act(|world, out| world.wipe(node, out));
+                self.may_lose_disk = false;
+                self.coverage.wiped += 1;
+                self.apply(|world, out| world.wipe(node, out));
                 self.start(node);
             }
             10 => {
                 // An outage longer than the tombstone grace period.
-                self.act(|world, out| world.crash(node, out));
+                self.apply(|world, out| world.crash(node, out));
                 for _ in 0..8 {
-                    self.operate();
-                    self.run(Span::millis(400));
+                    self.submit_random_op();
+                    self.run(Duration::millis(400));
                 }
                 self.start(node);
             }
-            _ => self.operate(),
+            _ => self.submit_random_op(),
         }
         let wait = [20, 200, 500][self.rng.below(3) as usize];
         let wait = 1 + self.rng.below(wait);
-        self.run(Span::millis(wait));
+        self.run(Duration::millis(wait));
     }
 
     pub(super) fn start(&mut self, node: NodeId) {
-        if self.world.power(node) == Power::Down {
-            self.act(|world, out| world.start(node, out));
+        if self.world.power(node) == PowerState::Down {
+            self.apply(|world, out| world.start(node, out));
         }
     }
 
     /// Runs the fault schedule, then heals the cluster and lets it converge.
-    pub(super) fn live(seed: u64, bugs: &[Bug]) -> Self {
-        let mut day = Self::new(seed, bugs);
+    pub(super) fn simulate(seed: u64, bugs: &[Bug]) -> Self {
+        let mut run = Self::new(seed, bugs);
         for _ in 0..STEPS {
-            day.step();
+            run.step();
         }
-        day.act(World::heal);
-        let drifts = if day.is_wild { day.nodes + CLIENTS } else { 0 };
+        run.apply(World::heal);
+        let drifts = if run.has_extra_faults { run.nodes + CLIENTS } else { 0 };
         for node in (0..drifts).map(NodeId) {
-            day.act(|world, out| world.drift(node, 0, out));
+            run.apply(|world, out| world.drift(node, 0, out));
         }
-        for node in (0..day.nodes).map(NodeId) {
-            day.act(|world, out| world.resume(node, out));
-            day.start(node);
+        for node in (0..run.nodes).map(NodeId) {
+            run.apply(|world, out| world.resume(node, out));
+            run.start(node);
         }
-        day.run(Span::seconds(8));
+        run.run(Duration::seconds(8));
         for _ in 0..12 {
-            day.operate();
-            day.run(Span::millis(900));
+            run.submit_random_op();
+            run.run(Duration::millis(900));
         }
-        day.run(Span::seconds(6));
-        let tested = day.laws.tested();
-        (day.seen.reads, day.seen.losses) = (tested.reads, tested.losses);
-        day.seen.near = tested.near;
-        (day.seen.healed, day.seen.deletes) = (tested.healed, tested.deletes);
-        day
+        run.run(Duration::seconds(6));
+        let tested = run.checker.coverage();
+        (run.coverage.reads, run.coverage.losses) = (tested.reads, tested.losses);
+        run.coverage.local_reads = tested.local_reads;
+        (run.coverage.reconverged, run.coverage.deletes) = (tested.reconverged, tested.deletes);
+        run
     }
 
-    pub(super) fn broken(&self) -> Option<Law> {
-        LAWS.into_iter().find(|law| !self.laws.holds(*law))
+    pub(super) fn first_violation(&self) -> Option<QuorumInvariant> {
+        INVARIANTS.into_iter().find(|invariant| !self.checker.holds(*invariant))
     }
 }

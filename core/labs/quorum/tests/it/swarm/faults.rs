@@ -1,153 +1,161 @@
 //! Additional faults for every second seed.
 
-use shardlab_base::{NodeId, Span, Spread};
-use shardlab_sim::{Change, Cut, DiskProfile, Rule, Side, World};
+use shardlab_base::{DelayDistribution, Duration, NodeId};
+use shardlab_sim::{DiskProfile, LinkChange, LinkRule, NetworkPartition, NodeSelector, World};
 
-use super::cluster::{CLIENTS, Day};
+use super::cluster::{CLIENTS, SwarmRun};
 
-pub(super) const WEATHER: usize = 13;
+pub(super) const EXTRA_FAULT_KINDS: usize = 13;
 
-impl Day {
-    fn links(&mut self, change: Change) {
-        let all = || Side::AllBut(Vec::new());
-        let rule = Rule { from: all(), to: all(), change };
-        self.act(|world, out| world.rule(rule, out));
+impl SwarmRun {
+    fn change_all_links(&mut self, change: LinkChange) {
+        let all = || NodeSelector::AllExcept(Vec::new());
+        let rule = LinkRule { from: all(), to: all(), change };
+        self.apply(|world, out| world.add_rule(rule, out));
     }
 
     fn disk(&mut self, node: NodeId, disk: DiskProfile) {
-        self.act(|world, out| world.set_disk(node, disk, out));
+        self.apply(|world, out| world.set_disk(node, disk, out));
     }
 
-    fn fall(&mut self, node: NodeId, meanwhile: impl FnOnce(&mut Self)) {
-        self.act(|world, out| world.crash(node, out));
-        meanwhile(self);
+    fn crash_and_restart(&mut self, node: NodeId, while_down: impl FnOnce(&mut Self)) {
+        self.apply(|world, out| world.crash(node, out));
+        while_down(self);
         self.start(node);
     }
 
-    fn work(&mut self, millis: u64) {
-        self.operate();
-        self.run(Span::millis(millis));
+    fn run_op_for(&mut self, millis: u64) {
+        self.submit_random_op();
+        self.run(Duration::millis(millis));
     }
 
-    pub(super) fn befall(&mut self, node: NodeId) {
-        let kind = self.rng.below(WEATHER as u64);
-        self.seen.weather[kind as usize] += 1;
-        let calm = DiskProfile::default();
+    pub(super) fn inject_extra_fault(&mut self, node: NodeId) {
+        let kind = self.rng.below(EXTRA_FAULT_KINDS as u64);
+        self.coverage.extra_faults[kind as usize] += 1;
+        let healthy = DiskProfile::default();
         match kind {
             0 => {
                 // Tear or partially apply the pending disk writes.
-                self.act(|world, out| world.loosen(node, out));
-                self.operate();
+                self.apply(|world, out| world.enable_torn_writes(node, out));
+                self.submit_random_op();
                 let wait = self.rng.below(4_000);
-                self.run(Span::micros(wait));
-                self.fall(node, |day| day.run(Span::millis(50)));
+                self.run(Duration::micros(wait));
+                self.crash_and_restart(node, |run| run.run(Duration::millis(50)));
             }
             1 => {
-                self.disk(node, DiskProfile { size: Some(0), ..calm });
-                self.work(100);
-                self.work(300);
-                self.disk(node, calm);
+                self.disk(node, DiskProfile { capacity: Some(0), ..healthy });
+                self.run_op_for(100);
+                self.run_op_for(300);
+                self.disk(node, healthy);
                 self.start(node);
             }
             2 => {
                 // A disk that lies about syncing loses data only on a crash.
-                self.disk(node, DiskProfile { lie: Some(Span::millis(50)), ..calm });
-                self.work(20);
-                self.work(20);
-                if self.may_lose {
-                    self.may_lose = false;
-                    self.fall(node, |_| {});
+                self.disk(
+                    node,
+                    DiskProfile { durability_lag: Some(Duration::millis(50)), ..healthy },
+                );
+                self.run_op_for(20);
+                self.run_op_for(20);
+                if self.may_lose_disk {
+                    self.may_lose_disk = false;
+                    self.crash_and_restart(node, |_| {});
                 }
-                self.disk(node, calm);
-                self.run(Span::millis(100));
+                self.disk(node, healthy);
+                self.run(Duration::millis(100));
             }
-            3 if self.may_lose => {
-                self.may_lose = false;
-                self.fall(node, |day| day.act(|world, out| world.corrupt(node, out)));
+            3 if self.may_lose_disk => {
+                self.may_lose_disk = false;
+                self.crash_and_restart(node, |run| {
+                    run.apply(|world, out| world.corrupt(node, out))
+                });
             }
             3 | 4 => {
-                self.links(Change {
+                self.change_all_links(LinkChange {
                     duplicate: Some(200_000),
                     reorder: Some(200_000),
                     loss: Some(50_000),
-                    ..Change::default()
+                    ..LinkChange::default()
                 });
-                self.work(200);
-                self.work(200);
-                self.calm_links();
+                self.run_op_for(200);
+                self.run_op_for(200);
+                self.reset_links();
             }
             5 => {
-                self.links(Change { slow: Some(2_000), ..Change::default() });
-                self.work(300);
-                self.calm_links();
+                self.change_all_links(LinkChange {
+                    slowdown: Some(2_000),
+                    ..LinkChange::default()
+                });
+                self.run_op_for(300);
+                self.reset_links();
             }
             6 | 7 => {
                 // Client clock skew legitimately loses writes under last write wins, so spare the
                 // clients.
-                let who = match self.spec.lww {
+                let target = match self.spec.lww {
                     true => node,
                     false => NodeId(self.rng.below(u64::from(self.nodes + CLIENTS)) as u32),
                 };
-                let by = self.rng.below(10_000_000) as i64 - 5_000_000;
+                let offset = self.rng.below(10_000_000) as i64 - 5_000_000;
                 match kind {
-                    6 => self.act(|world, out| world.skew(who, by, out)),
-                    _ => self.act(|world, out| world.drift(who, (by / 100) as i32, out)),
+                    6 => self.apply(|world, out| world.skew(target, offset, out)),
+                    _ => self.apply(|world, out| world.drift(target, (offset / 100) as i32, out)),
                 }
             }
             8 => {
                 for node in (0..self.nodes).map(NodeId) {
-                    self.act(|world, out| world.crash(node, out));
+                    self.apply(|world, out| world.crash(node, out));
                 }
-                self.work(100);
+                self.run_op_for(100);
                 (0..self.nodes).map(NodeId).for_each(|node| self.start(node));
             }
             9 => {
-                let sync = Spread::Constant(Span::millis(60));
-                self.disk(node, DiskProfile { sync, ..calm });
-                self.work(200);
-                self.work(200);
-                self.disk(node, calm);
+                let sync = DelayDistribution::Constant(Duration::millis(60));
+                self.disk(node, DiskProfile { sync, ..healthy });
+                self.run_op_for(200);
+                self.run_op_for(200);
+                self.disk(node, healthy);
             }
             10 => {
                 let client = NodeId(self.nodes + self.rng.below(u64::from(CLIENTS)) as u32);
-                self.operate();
-                self.act(|world, out| world.crash(client, out));
-                self.laws.ended(client);
-                self.run(Span::millis(20));
-                self.act(|world, out| world.start(client, out));
+                self.submit_random_op();
+                self.apply(|world, out| world.crash(client, out));
+                self.checker.on_process_exit(client);
+                self.run(Duration::millis(20));
+                self.apply(|world, out| world.start(client, out));
             }
             11 => {
                 // A pause longer than the tombstone grace period.
-                self.act(|world, out| world.pause(node, out));
-                (0..7).for_each(|_| self.work(350));
-                self.act(|world, out| world.resume(node, out));
+                self.apply(|world, out| world.pause(node, out));
+                (0..7).for_each(|_| self.run_op_for(350));
+                self.apply(|world, out| world.resume(node, out));
             }
             _ => {
                 // Isolate the node's region, or the node itself if there is only one region.
-                let far = |other: &NodeId| other.0 % self.regions != node.0 % self.regions;
+                let is_remote = |other: &NodeId| other.0 % self.regions != node.0 % self.regions;
                 let side: Vec<NodeId> = match self.regions {
                     1 => Vec::from([node]),
-                    _ => (0..self.nodes).map(NodeId).filter(far).collect(),
+                    _ => (0..self.nodes).map(NodeId).filter(is_remote).collect(),
                 };
-                let cut = Cut {
-                    left: Side::These(side.clone()),
-                    right: Side::AllBut(side),
+                let partition = NetworkPartition {
+                    left: NodeSelector::Only(side.clone()),
+                    right: NodeSelector::AllExcept(side),
                     one_way: false,
                 };
-                self.act(|world, out| world.cut(cut, out));
-                (0..3).for_each(|_| self.work(250));
-                self.act(World::heal);
+                self.apply(|world, out| world.partition(partition, out));
+                (0..3).for_each(|_| self.run_op_for(250));
+                self.apply(World::heal);
             }
         }
     }
 
-    fn calm_links(&mut self) {
-        self.links(Change {
+    fn reset_links(&mut self) {
+        self.change_all_links(LinkChange {
             duplicate: Some(5_000),
             reorder: Some(10_000),
             loss: Some(5_000),
-            slow: Some(100),
-            ..Change::default()
+            slowdown: Some(100),
+            ..LinkChange::default()
         });
     }
 }

@@ -6,16 +6,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shardlab_runtime::scenario::nemesis::written_out;
+use shardlab_runtime::scenario::nemesis::expand_source;
 use shardlab_runtime::session::Session;
-use shardlab_sim::Kind;
+use shardlab_sim::SimEventKind;
 
 use crate::LABS;
 
 type Names = BTreeSet<String>;
 
 #[derive(Clone, Debug)]
-struct Members {
+struct MembershipEntry {
     /// Time first seen, in microseconds.
     at: u64,
     /// Voters and learners of the target configuration.
@@ -23,12 +23,12 @@ struct Members {
     joint: bool,
 }
 
-fn names(words: &str) -> Names {
-    words.split_whitespace().map(str::to_owned).collect()
+fn names(text: &str) -> Names {
+    text.split_whitespace().map(str::to_owned).collect()
 }
 
 /// Parses `from entry 5 on: n1 n2 together with n1 n3, learning: n4`.
-fn members(at: u64, text: &str) -> Option<(u64, Members)> {
+fn parse_membership(at: u64, text: &str) -> Option<(u64, MembershipEntry)> {
     let (index, rest) = text.strip_prefix("from entry ")?.split_once(" on: ")?;
     let (voters, learners) = rest.split_once(", learning: ").unwrap_or((rest, ""));
     let (voters, joint) = match voters.split_once(" together with ") {
@@ -36,67 +36,68 @@ fn members(at: u64, text: &str) -> Option<(u64, Members)> {
         None => (voters, false),
     };
     let all = &names(voters) | &names(learners);
-    Some((index.parse().ok()?, Members { at, all, joint }))
+    Some((index.parse().ok()?, MembershipEntry { at, all, joint }))
 }
 
 /// The scenario's `members` and `leave` commands, with their times in microseconds.
-fn asked(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
-    let (mut orders, mut leaving) = (Vec::new(), BTreeMap::new());
-    for line in written_out(LABS, text).unwrap_or_default().lines() {
+fn requested_changes(text: &str) -> (Vec<(u64, Names)>, BTreeMap<String, u64>) {
+    let (mut commands, mut leaving) = (Vec::new(), BTreeMap::new());
+    for line in expand_source(LABS, text).unwrap_or_default().lines() {
         let Some((at, rest)) = line.strip_prefix("at ").and_then(|it| it.split_once("ms ")) else {
             continue;
         };
         let at = at.parse::<u64>().unwrap_or(0) * 1_000;
-        if let Some(wanted) = rest.strip_prefix("members ") {
-            orders.push((at, names(wanted)));
+        if let Some(target) = rest.strip_prefix("members ") {
+            commands.push((at, names(target)));
         } else if let Some(name) = rest.strip_prefix("leave ") {
             leaving.insert(name.to_owned(), at);
         }
     }
-    (orders, leaving)
+    (commands, leaving)
 }
 
 /// Every committed membership, by log index.
-fn committed(session: &Session) -> BTreeMap<u64, Members> {
-    let mut known: BTreeMap<String, BTreeMap<u64, Members>> = BTreeMap::new();
-    let mut first: BTreeMap<(u64, Names, bool), u64> = BTreeMap::new();
+fn committed_memberships(session: &Session) -> BTreeMap<u64, MembershipEntry> {
+    let mut logs: BTreeMap<String, BTreeMap<u64, MembershipEntry>> = BTreeMap::new();
+    let mut first_seen: BTreeMap<(u64, Names, bool), u64> = BTreeMap::new();
     let mut found = BTreeMap::new();
     let mut installed = BTreeMap::new();
     // Avoid formatting messages and disk writes, which make up most of the trace.
-    let mut told = Vec::new();
-    drop(session.story(|past| {
-        let events = past.trace.since(0);
-        let events = events.filter(|it| matches!(it.kind, Kind::Noted(_) | Kind::Fault(_)));
-        told.extend(events.map(|event| event.seq));
+    let mut seqs = Vec::new();
+    drop(session.explain(|view| {
+        let events = view.trace.since(0);
+        let events =
+            events.filter(|it| matches!(it.kind, SimEventKind::Traced(_) | SimEventKind::Fault(_)));
+        seqs.extend(events.map(|event| event.seq));
         Vec::new()
     }));
-    for event in told.into_iter().filter_map(|seq| session.event(seq)) {
-        let of_node = known.entry(event.place.clone()).or_default();
+    for event in seqs.into_iter().filter_map(|seq| session.event(seq)) {
+        let log = logs.entry(event.node_name.clone()).or_default();
         let number = || event.text.split_whitespace().find_map(|word| word.parse::<u64>().ok());
         match event.kind {
             // A restart drops unsynced entries without a truncation event.
-            "started" => of_node.clear(),
+            "started" => log.clear(),
             "installed" => {
-                installed.insert(event.place, event.at);
+                installed.insert(event.node_name, event.at);
             }
             // A snapshot's membership has already appeared in some log.
-            "members" if installed.get(&event.place) == Some(&event.at) => {}
+            "members" if installed.get(&event.node_name) == Some(&event.at) => {}
             "members" => {
-                if let Some((index, mut members)) = members(event.at.0, &event.text) {
-                    let same = (index, members.all.clone(), members.joint);
-                    members.at = *first.entry(same).or_insert(members.at);
-                    of_node.insert(index, members);
+                if let Some((index, mut members)) = parse_membership(event.at.0, &event.text) {
+                    let key = (index, members.all.clone(), members.joint);
+                    members.at = *first_seen.entry(key).or_insert(members.at);
+                    log.insert(index, members);
                 }
             }
             "truncated" => {
                 if let Some(after) = number() {
-                    of_node.retain(|index, _| *index <= after);
+                    log.retain(|index, _| *index <= after);
                 }
             }
             "committed" => {
                 if let Some(upto) = number() {
-                    let these = of_node.range(..=upto);
-                    found.extend(these.map(|(index, members)| (*index, members.clone())));
+                    let prefix = log.range(..=upto);
+                    found.extend(prefix.map(|(index, members)| (*index, members.clone())));
                 }
             }
             _ => {}
@@ -106,37 +107,38 @@ fn committed(session: &Session) -> BTreeMap<u64, Members> {
 }
 
 /// Describes the first removal that was never requested or that replays a completed command.
-pub(crate) fn unasked(session: &Session) -> Option<String> {
-    let (orders, leaving) = asked(session.text());
-    if orders.is_empty() {
+pub(crate) fn find_unrequested_change(session: &Session) -> Option<String> {
+    let (commands, leaving) = requested_changes(session.text());
+    if commands.is_empty() {
         return None;
     }
-    wrong(&orders, &leaving, &committed(session))
+    check_changes(&commands, &leaving, &committed_memberships(session))
 }
 
-fn wrong(
-    orders: &[(u64, Names)],
+fn check_changes(
+    commands: &[(u64, Names)],
     leaving: &BTreeMap<String, u64>,
-    committed: &BTreeMap<u64, Members>,
+    committed: &BTreeMap<u64, MembershipEntry>,
 ) -> Option<String> {
     let pairs = committed.iter().zip(committed.iter().skip(1));
     for ((_, before), (index, after)) in pairs {
         let left = |name: &String| leaving.get(name).is_some_and(|at| *at <= after.at);
-        let out: Vec<&String> =
+        let removed: Vec<&String> =
             before.all.iter().filter(|name| !after.all.contains(*name) && !left(name)).collect();
-        let done = |since: u64| {
+        let already_applied = |since: u64| {
             committed.range(..index).any(|(_, earlier)| {
                 !earlier.joint
                     && (since..=after.at).contains(&earlier.at)
                     && earlier.all == after.all
             })
         };
-        let open =
-            |order: &&(u64, Names)| order.0 <= after.at && order.1 == after.all && !done(order.0);
-        if !out.is_empty() && !orders.iter().any(|order| open(&order)) {
-            let words =
-                format!("{out:?} are no members from entry {index} on: nobody asked for that");
-            return Some(words);
+        let is_pending = |command: &&(u64, Names)| {
+            command.0 <= after.at && command.1 == after.all && !already_applied(command.0)
+        };
+        if !removed.is_empty() && !commands.iter().any(|command| is_pending(&command)) {
+            let text =
+                format!("{removed:?} are no members from entry {index} on: nobody asked for that");
+            return Some(text);
         }
     }
     None
@@ -146,33 +148,36 @@ fn wrong(
 mod tests {
     use super::*;
 
-    fn history(lines: &[(u64, &str)]) -> BTreeMap<u64, Members> {
-        lines.iter().map(|(at, text)| members(*at, text).expect("members are read")).collect()
+    fn history(lines: &[(u64, &str)]) -> BTreeMap<u64, MembershipEntry> {
+        lines
+            .iter()
+            .map(|(at, text)| parse_membership(*at, text).expect("members are read"))
+            .collect()
     }
 
     #[test]
-    fn an_order_of_long_ago_that_is_carried_out_again_is_refused() {
-        let orders = [(10, names("n1 n2 n3")), (20, names("n1 n2 n3 n4 n5"))];
+    fn replayed_command_is_detected() {
+        let commands = [(10, names("n1 n2 n3")), (20, names("n1 n2 n3 n4 n5"))];
         let first = [
             (12, "from entry 5 on: n1 n2 n3 together with n1 n2 n3 n4 n5"),
             (13, "from entry 6 on: n1 n2 n3"),
             (22, "from entry 9 on: n1 n2 n3, learning: n4 n5"),
             (24, "from entry 11 on: n1 n2 n3 n4 n5"),
         ];
-        assert_eq!(wrong(&orders, &BTreeMap::new(), &history(&first)), None);
+        assert_eq!(check_changes(&commands, &BTreeMap::new(), &history(&first)), None);
         // A later leader replays the first command.
-        let again = [&first[..], &[(30, "from entry 14 on: n1 n2 n3")]].concat();
-        let words = wrong(&orders, &BTreeMap::new(), &history(&again));
-        assert!(words.is_some_and(|words| words.contains("entry 14")));
+        let replayed = [&first[..], &[(30, "from entry 14 on: n1 n2 n3")]].concat();
+        let text = check_changes(&commands, &BTreeMap::new(), &history(&replayed));
+        assert!(text.is_some_and(|text| text.contains("entry 14")));
     }
 
     #[test]
-    fn who_goes_has_asked_to_go() {
+    fn removal_requires_prior_request() {
         let all = [(1, "from entry 2 on: n1 n2 n3 n6"), (9, "from entry 7 on: n1 n2 n3")];
-        let orders = [(50, names("n1 n2 n3"))];
+        let commands = [(50, names("n1 n2 n3"))];
         let leaving = |at| BTreeMap::from([("n6".to_owned(), at)]);
-        assert_eq!(wrong(&orders, &leaving(5), &history(&all)), None);
-        assert!(wrong(&orders, &leaving(10), &history(&all)).is_some());
-        assert!(wrong(&orders, &BTreeMap::new(), &history(&all)).is_some());
+        assert_eq!(check_changes(&commands, &leaving(5), &history(&all)), None);
+        assert!(check_changes(&commands, &leaving(10), &history(&all)).is_some());
+        assert!(check_changes(&commands, &BTreeMap::new(), &history(&all)).is_some());
     }
 }

@@ -1,12 +1,12 @@
 //! Balancing cases from the TiKV PD and CockroachDB simulators.
 
-use crate::region::balance::{Region, Rules, Stay, balance};
+use crate::region::balance::{BalanceRules, NoMove, RegionLoad, balance};
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
-type Regions = Vec<Region<u32, u32>>;
+type Regions = Vec<RegionLoad<u32, u32>>;
 
-const RULES: Rules = Rules { threshold: 10, least: 0 };
+const RULES: BalanceRules = BalanceRules { threshold: 10, min_gain: 0 };
 
 /// Regions with three random replicas. The first `hot` are loaded and owned by store 0.
 fn regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
@@ -22,52 +22,52 @@ fn regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
             all.swap(0, first);
         }
         let load = u64::from(id < hot);
-        Region { id, load, shared: 0, owner: all[0], others: all[1..3].to_vec() }
+        RegionLoad { id, load, replica_load: 0, owner: all[0], followers: all[1..3].to_vec() }
     };
     (0..count).map(region).collect()
 }
 
 /// Returns the numbers of ownership transfers and data moves.
-fn settle(regions: &mut Regions, stores: u32, rules: &Rules) -> (usize, usize) {
+fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize, usize) {
     let all: Vec<u32> = (0..stores).collect();
-    let (mut handed, mut moved) = (0, 0);
+    let (mut transfers, mut moved) = (0, 0);
     while let Ok((step, _)) = balance(regions, &all, rules) {
         let it = regions.iter_mut().find(|it| it.id == step.region).expect("it is there");
         assert_ne!(step.from, step.to);
-        if it.others.contains(&step.to) {
-            assert!(!step.moves && it.owner == step.from);
-            it.others.retain(|store| *store != step.to);
-            it.others.push(step.from);
+        if it.followers.contains(&step.to) {
+            assert!(!step.moves_data && it.owner == step.from);
+            it.followers.retain(|store| *store != step.to);
+            it.followers.push(step.from);
             it.owner = step.to;
-            handed += 1;
+            transfers += 1;
         } else {
-            assert!(step.moves);
+            assert!(step.moves_data);
             if it.owner == step.from {
                 it.owner = step.to;
             } else {
-                it.others.retain(|store| *store != step.from);
-                it.others.push(step.to);
+                it.followers.retain(|store| *store != step.from);
+                it.followers.push(step.to);
             }
             moved += 1;
         }
-        assert!(handed + moved < 10_000, "it goes on for ever");
+        assert!(transfers + moved < 10_000, "it goes on for ever");
     }
-    (handed, moved)
+    (transfers, moved)
 }
 
 /// Maximum difference between stores in hot owners and hot replicas.
 fn differences(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
     let hot: Vec<_> = regions.iter().filter(|it| it.id < hot).collect();
     let owned = |store: &u32| hot.iter().filter(|it| it.owner == *store).count();
-    let held = |store: &u32| {
-        hot.iter().filter(|it| it.owner == *store || it.others.contains(store)).count()
+    let replicas = |store: &u32| {
+        hot.iter().filter(|it| it.owner == *store || it.followers.contains(store)).count()
     };
-    let apart = |counts: Vec<usize>| {
+    let range = |counts: Vec<usize>| {
         counts.iter().max().expect("stores") - counts.iter().min().expect("stores")
     };
     (
-        apart((0..stores).map(|it| owned(&it)).collect()),
-        apart((0..stores).map(|it| held(&it)).collect()),
+        range((0..stores).map(|it| owned(&it)).collect()),
+        range((0..stores).map(|it| replicas(&it)).collect()),
     )
 }
 
@@ -75,7 +75,7 @@ fn differences(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
 fn hot_reads_end_with_owners_that_differ_by_less_than_two() {
     for seed in 0..20 {
         let mut all = regions(200, 24, 6, &mut Rng::derive(seed, 1));
-        settle(&mut all, 6, &RULES);
+        converge(&mut all, 6, &RULES);
         assert!(differences(&all, 24, 6).0 < 2, "seed {seed}");
     }
 }
@@ -85,53 +85,61 @@ fn hot_writes_end_with_owners_and_replicas_that_differ_by_two_at_most() {
     for seed in 0..20 {
         let mut all = regions(200, 12, 6, &mut Rng::derive(seed, 1));
         for it in &mut all {
-            it.shared = it.load;
+            it.replica_load = it.load;
         }
-        settle(&mut all, 6, &RULES);
-        let (owned, held) = differences(&all, 12, 6);
-        assert!(owned <= 2 && held <= 2, "seed {seed}: {owned} {held}");
+        converge(&mut all, 6, &RULES);
+        let (owned, replicas) = differences(&all, 12, 6);
+        assert!(owned <= 2 && replicas <= 2, "seed {seed}: {owned} {replicas}");
     }
 }
 
 #[test]
-fn loads_end_within_fifteen_hundredths_of_the_mean_and_stay_there() {
+fn loads_converge_within_15_percent() {
     // Seven stores and 7,000 operations a second, all of them on one store at first.
     for seed in 0..20 {
         let mut rng = Rng::derive(seed, 1);
-        let region =
-            |id| Region { id, load: rng.between(20, 80), shared: 0, owner: 0, others: Vec::new() };
+        let region = |id| RegionLoad {
+            id,
+            load: rng.between(20, 80),
+            replica_load: 0,
+            owner: 0,
+            followers: Vec::new(),
+        };
         let mut all: Regions = (0..140).map(region).collect();
-        let (handed, moved) = settle(&mut all, 7, &Rules { threshold: 15, least: 0 });
+        let (transfers, moved) =
+            converge(&mut all, 7, &BalanceRules { threshold: 15, min_gain: 0 });
         let load = |store| all.iter().filter(|it| it.owner == store).map(|it| it.load).sum::<u64>();
         let loads: Vec<u64> = (0..7).map(load).collect();
         let mean = loads.iter().sum::<u64>() / 7;
         assert!(loads.iter().all(|load| *load * 100 <= mean * 115), "seed {seed}: {loads:?}");
         // Only the excess moves.
-        assert!(handed == 0 && moved <= 130, "{moved}");
+        assert!(transfers == 0 && moved <= 130, "{moved}");
     }
 }
 
 #[test]
-fn a_hot_region_does_not_go_round() {
-    let region = |id, load, owner| Region { id, load, shared: 0, owner, others: Vec::new() };
+fn hot_region_does_not_bounce() {
+    let region =
+        |id, load, owner| RegionLoad { id, load, replica_load: 0, owner, followers: Vec::new() };
     let all = [region(1, 100, 1), region(2, 10, 2)];
-    assert!(matches!(balance(&all, &[1, 2], &RULES), Err(Stay::Useless(_))));
+    assert!(matches!(balance(&all, &[1, 2], &RULES), Err(NoMove::NoImprovement(_))));
     // A cooler region on the same store does move.
     let all = [region(1, 100, 1), region(2, 10, 2), region(3, 20, 1)];
-    let (step, seen) = balance(&all, &[1, 2], &RULES).expect("it helps");
+    let (step, stats) = balance(&all, &[1, 2], &RULES).expect("it helps");
     assert_eq!((step.region, step.from, step.to), (3, 1, 2));
-    assert_eq!((seen.most, seen.mean, seen.least), (120, 65, 10));
+    assert_eq!((stats.max, stats.mean, stats.min), (120, 65, 10));
     assert!(matches!(
         balance(&[region(1, 10, 1), region(2, 10, 2)], &[1, 2], &RULES),
-        Err(Stay::Even(_))
+        Err(NoMove::Balanced(_))
     ));
 }
 
 #[test]
-fn a_region_that_grows_ends_as_five_on_each_store() {
+fn growing_region_spreads_over_all_stores() {
     // PD's region-split case: 8 MB written per tick, split above 128 MB.
     let (stores, ticks) = (6, 1_000);
-    let by_count = |id, owner| Region { id, load: 1, shared: 0, owner, others: Vec::new() };
+    let by_count =
+        |id, owner| RegionLoad { id, load: 1, replica_load: 0, owner, followers: Vec::new() };
     let mut all: Regions = Vec::from([by_count(0, 1)]);
     let mut sizes = Vec::from([1_u64]);
     for _ in 0..ticks {
@@ -143,7 +151,7 @@ fn a_region_that_grows_ends_as_five_on_each_store() {
             all.push(by_count(sizes.len() as u32, all[0].owner));
             sizes.push(half);
         }
-        settle(&mut all, stores, &RULES);
+        converge(&mut all, stores, &RULES);
     }
     let owned = |store| all.iter().filter(|it| it.owner == store).count();
     assert!((0..stores).all(|store| owned(store) >= 5), "{}", all.len());

@@ -1,6 +1,6 @@
 //! Splits by load: 10,000 operations a second and a threshold of 2,500, as in CockroachDB's simulator.
 
-use crate::region::split::{Nowhere, Sample, Verdict, by_size};
+use crate::region::split::{NoSplitReason, SplitDecision, SplitFinder, split_key_by_size};
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
@@ -11,13 +11,13 @@ const RATE: usize = 10_000;
 const THRESHOLD: u64 = 2_500;
 /// Ticks per second.
 const TICKS: usize = 10;
-const RECORDED: usize = 10;
+const SAMPLE_SECONDS: usize = 10;
 const SEED: u64 = 2;
 
 struct Region {
     first: u64,
     count: u64,
-    sample: Option<(usize, Sample<u64>)>,
+    sample: Option<(usize, SplitFinder<u64>)>,
 }
 
 impl Region {
@@ -32,7 +32,7 @@ fn draw(sums: &[u64], rng: &mut Rng) -> u64 {
 }
 
 /// Uniform, or Zipf with exponent 1.1.
-fn weights(is_skewed: bool) -> Vec<u64> {
+fn cumulative_weights(is_skewed: bool) -> Vec<u64> {
     let weight = |rank: u64| match is_skewed {
         true => exp2(-((log2(rank) as i128 * 11 / 10) as i64)).max(1),
         false => 1,
@@ -48,7 +48,7 @@ fn weights(is_skewed: bool) -> Vec<u64> {
 
 /// Returns the final region count and the second of the last split. Samples each request, or each
 /// key once per tick as CockroachDB's simulator does.
-fn regions(sums: &[u64], seed: u64, seconds: usize, each: bool) -> (usize, usize) {
+fn regions(sums: &[u64], seed: u64, seconds: usize, per_request: bool) -> (usize, usize) {
     let mut rng = Rng::derive(seed, 1);
     let mut regions = vec![Region::new(0)];
     let mut last = 0;
@@ -62,7 +62,7 @@ fn regions(sums: &[u64], seed: u64, seconds: usize, each: bool) -> (usize, usize
                 let at = regions.partition_point(|it| it.first <= key) - 1;
                 regions[at].count += u64::from(count);
                 if let Some((_, sample)) = &mut regions[at].sample {
-                    for _ in 0..if each { count } else { 1 } {
+                    for _ in 0..if per_request { count } else { 1 } {
                         sample.record(&key, &mut rng);
                     }
                 }
@@ -73,9 +73,9 @@ fn regions(sums: &[u64], seed: u64, seconds: usize, each: bool) -> (usize, usize
             let is_busy = core::mem::take(&mut it.count) >= THRESHOLD;
             match &it.sample {
                 _ if !is_busy => it.sample = None,
-                None => it.sample = Some((second, Sample::default())),
-                Some((since, sample)) if second - since > RECORDED => {
-                    if let Verdict::Cut(key) = sample.verdict() {
+                None => it.sample = Some((second, SplitFinder::default())),
+                Some((since, sample)) if second - since > SAMPLE_SECONDS => {
+                    if let SplitDecision::SplitAt(key) = sample.decision() {
                         it.sample = None;
                         new.push(Region::new(key));
                         last = second;
@@ -93,57 +93,59 @@ fn regions(sums: &[u64], seed: u64, seconds: usize, each: bool) -> (usize, usize
 #[test]
 fn ten_thousand_a_second_end_in_five_regions_if_even_and_in_nine_if_skewed() {
     // CockroachDB's last splits occur after 34 and 97 seconds.
-    assert_eq!(regions(&weights(false), SEED, 120, false), (5, 35));
-    assert_eq!(regions(&weights(true), SEED, 120, false), (9, 95));
+    assert_eq!(regions(&cumulative_weights(false), SEED, 120, false), (5, 35));
+    assert_eq!(regions(&cumulative_weights(true), SEED, 120, false), (9, 95));
 }
 
 #[test]
-fn other_seeds_end_there_too_or_one_region_away() {
-    for (is_skewed, theirs) in [(false, 5), (true, 9)] {
-        let sums = weights(is_skewed);
+fn region_count_is_stable_across_seeds() {
+    for (is_skewed, expected) in [(false, 5), (true, 9)] {
+        let sums = cumulative_weights(is_skewed);
         let found: Vec<usize> = (1..=20).map(|seed| regions(&sums, seed, 120, false).0).collect();
-        assert!(found.iter().all(|it| it.abs_diff(theirs) <= 1), "{found:?}");
-        assert!(found.iter().filter(|it| **it == theirs).count() >= 5, "{found:?}");
+        assert!(found.iter().all(|it| it.abs_diff(expected) <= 1), "{found:?}");
+        assert!(found.iter().filter(|it| **it == expected).count() >= 5, "{found:?}");
     }
 }
 
 #[test]
-fn a_sample_that_hears_of_each_operation_needs_fewer_cuts() {
-    let (count, _) = regions(&weights(true), SEED, 60, true);
+fn per_request_sampling_needs_fewer_splits() {
+    let (count, _) = regions(&cumulative_weights(true), SEED, 60, true);
     assert!((5..=6).contains(&count), "{count}");
 }
 
-fn verdict(keys: impl Iterator<Item = u64>) -> Verdict<u64> {
-    let (mut sample, mut rng) = (Sample::default(), Rng::derive(3, 3));
+fn decision(keys: impl Iterator<Item = u64>) -> SplitDecision<u64> {
+    let (mut sample, mut rng) = (SplitFinder::default(), Rng::derive(3, 3));
     for key in keys {
         sample.record(&key, &mut rng);
     }
-    sample.verdict()
+    sample.decision()
 }
 
 #[test]
-fn it_says_why_no_cut_helps() {
+fn reports_why_no_split_helps() {
     let mut rng = Rng::derive(5, 5);
     let mut any = |end: u64| rng.below(end);
-    assert_eq!(verdict((0..50).map(|_| any(100))), Verdict::Early);
-    let Verdict::Cut(key) = verdict((0..2_000).map(|_| any(100))) else { panic!() };
+    assert_eq!(decision((0..50).map(|_| any(100))), SplitDecision::InsufficientData);
+    let SplitDecision::SplitAt(key) = decision((0..2_000).map(|_| any(100))) else { panic!() };
     assert!((38..=62).contains(&key), "{key}");
-    let nowhere = |popular, one_way| Verdict::Nowhere(Nowhere { popular, one_way });
+    let no_split = |popular, one_way| {
+        SplitDecision::NoSplit(NoSplitReason { hot_key: popular, sequential: one_way })
+    };
     // One key gets 90% of requests.
     let hot = (0..2_000).map(|_| if any(10) > 0 { 50 } else { any(100) });
-    assert_eq!(verdict(hot), nowhere(true, false));
+    assert_eq!(decision(hot), no_split(true, false));
     // Ascending keys.
-    assert_eq!(verdict(0..2_000), nowhere(false, true));
+    assert_eq!(decision(0..2_000), no_split(false, true));
     // A hot key that moves upwards.
-    assert_eq!(verdict((0..4_000).map(|at| at / 2_000)), nowhere(true, true));
+    assert_eq!(decision((0..4_000).map(|at| at / 2_000)), no_split(true, true));
 }
 
 #[test]
-fn a_region_that_is_too_large_is_cut_in_the_middle_of_its_bytes() {
-    assert_eq!(by_size(&[("a", 10), ("b", 10), ("c", 10), ("d", 10)], 30), Some("c"));
-    assert_eq!(by_size(&[("a", 10), ("b", 10), ("c", 70)], 30), Some("c"));
-    assert_eq!(by_size(&[("a", 90), ("b", 10), ("c", 10)], 30), Some("b"));
-    assert_eq!(by_size(&[("a", 10), ("b", 10)], 20), None);
+fn size_split_picks_byte_median() {
+    assert_eq!(split_key_by_size(&[("a", 10), ("b", 10), ("c", 10), ("d", 10)], 30), Some("c"));
+    assert_eq!(split_key_by_size(&[("a", 10), ("b", 10), ("c", 70)], 30), Some("c"));
+    assert_eq!(split_key_by_size(&[("a", 90), ("b", 10), ("c", 10)], 30), Some("b"));
+    assert_eq!(split_key_by_size(&[("a", 10), ("b", 10)], 20), None);
     // A single key cannot be divided.
-    assert_eq!(by_size(&[("a", 90)], 30), None);
+    assert_eq!(split_key_by_size(&[("a", 90)], 30), None);
 }

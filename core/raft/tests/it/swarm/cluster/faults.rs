@@ -1,34 +1,39 @@
 //! Single and compound faults.
 
-use shardlab_base::{NodeId, Span, Spread};
+use shardlab_base::{DelayDistribution, Duration, NodeId};
 use shardlab_raft::machine::Request;
 use shardlab_raft::{Body, Message};
-use shardlab_sim::{Change, Cut, DiskProfile, Flight, LinkProfile, Meddling, Rule, Side};
+use shardlab_sim::{
+    DiskProfile, InFlightMessage, LinkChange, LinkProfile, LinkRule, MessageFault,
+    NetworkPartition, NodeSelector,
+};
 
-use super::super::replica::{Numbers, Order};
-use super::Day;
+use super::super::replica::{Numbers, TestCommand};
+use super::SwarmRun;
 
-impl Day {
+impl SwarmRun {
     /// Injects a fault or an admin command.
-    pub(super) fn happen(&mut self) {
-        let node = self.node();
-        let everybody = || Side::AllBut(vec![]);
+    pub(super) fn inject_random_fault(&mut self) {
+        let node = self.random_node();
+        let all_nodes = || NodeSelector::AllExcept(vec![]);
         match self.rng.below(31) {
             0 | 1 => {
-                let left = Side::These(self.some());
-                let Side::These(nodes) = &left else { return };
-                let right = Side::AllBut(nodes.clone());
-                let one_way = self.rng.chance(300_000);
-                self.world.cut(Cut { left, right, one_way }, &mut self.out);
+                let left = NodeSelector::Only(self.random_nodes());
+                let NodeSelector::Only(nodes) = &left else { return };
+                let right = NodeSelector::AllExcept(nodes.clone());
+                let one_way = self.rng.bernoulli(300_000);
+                self.world.partition(NetworkPartition { left, right, one_way }, &mut self.out);
             }
             2 => {
-                let (left, right) = (Side::These(vec![node]), Side::These(self.some()));
-                self.world.cut(Cut { left, right, one_way: true }, &mut self.out);
+                let (left, right) =
+                    (NodeSelector::Only(vec![node]), NodeSelector::Only(self.random_nodes()));
+                self.world
+                    .partition(NetworkPartition { left, right, one_way: true }, &mut self.out);
             }
             3 | 4 => self.world.heal(&mut self.out),
-            5 | 6 if self.liar != Some(node) => {
-                if self.rng.chance(400_000) {
-                    self.world.loosen(node, &mut self.out);
+            5 | 6 if self.lying_disk != Some(node) => {
+                if self.rng.bernoulli(400_000) {
+                    self.world.enable_torn_writes(node, &mut self.out);
                 }
                 self.world.crash(node, &mut self.out);
             }
@@ -36,83 +41,89 @@ impl Day {
             9 => self.world.pause(node, &mut self.out),
             10 => self.world.resume(node, &mut self.out),
             11 => {
-                let change = Change {
+                let change = LinkChange {
                     loss: Some(self.rng.below(200_000) as u32),
                     duplicate: Some(self.rng.below(200_000) as u32),
                     reorder: Some(self.rng.below(300_000) as u32),
-                    slow: Some(self.rng.between(50, 1_000) as u32),
-                    ..Change::default()
+                    slowdown: Some(self.rng.between(50, 1_000) as u32),
+                    ..LinkChange::default()
                 };
-                self.world.rule(Rule { from: everybody(), to: everybody(), change }, &mut self.out);
+                self.world.add_rule(
+                    LinkRule { from: all_nodes(), to: all_nodes(), change },
+                    &mut self.out,
+                );
             }
             12 => {
-                let sync = Spread::Uniform(Span::ZERO, Span::millis(self.rng.between(1, 60)));
-                let lie = self.world.disk(node).lie;
-                let slow = DiskProfile { sync, lie, ..DiskProfile::default() };
+                let sync = DelayDistribution::Uniform(
+                    Duration::ZERO,
+                    Duration::millis(self.rng.between(1, 60)),
+                );
+                let lie = self.world.disk(node).durability_lag;
+                let slow = DiskProfile { sync, durability_lag: lie, ..DiskProfile::default() };
                 self.world.set_disk(node, slow, &mut self.out);
             }
             13 | 14 => {
-                let mut voters = self.some();
+                let mut voters = self.random_nodes();
                 let learners: Vec<NodeId> =
-                    self.some().into_iter().filter(|it| !voters.contains(it)).collect();
-                if self.rng.chance(300_000) {
+                    self.random_nodes().into_iter().filter(|it| !voters.contains(it)).collect();
+                if self.rng.bernoulli(300_000) {
                     // An empty voter set is possible, and is rejected.
                     voters.retain(|it| !learners.contains(it));
                 }
                 for leader in self.leaders() {
-                    let order = Request::Members(voters.clone(), learners.clone());
-                    self.ask(leader, Order::Raft(order));
+                    let request = Request::Members(voters.clone(), learners.clone());
+                    self.submit(leader, TestCommand::Raft(request));
                 }
             }
             15 => {
                 for leader in self.leaders() {
-                    self.ask(leader, Order::Raft(Request::Transfer(node)));
+                    self.submit(leader, TestCommand::Raft(Request::Transfer(node)));
                 }
             }
-            16 | 17 => self.ask(node, Order::Compact),
-            18 => self.ask(node, Order::Raft(Request::Campaign)),
+            16 | 17 => self.submit(node, TestCommand::Compact),
+            18 => self.submit(node, TestCommand::Raft(Request::Campaign)),
             // An empty or damaged disk, found at the next start.
-            19 if self.may_lose(node) => {
+            19 if self.may_lose_disk(node) => {
                 self.world.wipe(node, &mut self.out);
             }
-            20 | 21 if self.may_lose(node) => {
+            20 | 21 if self.may_lose_disk(node) => {
                 self.world.corrupt(node, &mut self.out);
-                if self.rng.chance(500_000) {
+                if self.rng.bernoulli(500_000) {
                     self.world.crash(node, &mut self.out);
                     self.world.start(node, &mut self.out);
                 }
             }
             // The next write fails, and the node is off until there is room and somebody starts it.
-            28 if self.liar != Some(node) => {
-                let full = DiskProfile { size: Some(0), ..DiskProfile::default() };
+            28 if self.lying_disk != Some(node) => {
+                let full = DiskProfile { capacity: Some(0), ..DiskProfile::default() };
                 self.world.set_disk(node, full, &mut self.out);
-                self.filled.push(node);
+                self.full_disks.push(node);
                 self.outcome.full += 1;
             }
-            22 | 23 => self.isolate(),
-            24 | 25 => self.break_off(),
-            26 | 27 if self.may_lose(node) => self.fall_again(node),
-            _ if self.lease && self.rng.chance(500_000) => {
+            22 | 23 => self.isolate_leader(),
+            24 | 25 => self.interrupt_snapshot(),
+            26 | 27 if self.may_lose_disk(node) => self.crash_during_recovery(node),
+            _ if self.lease && self.rng.bernoulli(500_000) => {
                 // Keep drift within the lease margin.
                 let drift = self.rng.between(0, 40_000) as i32 - 20_000;
                 self.world.drift(node, drift, &mut self.out);
             }
             _ => {
-                let (from, to) = (node, self.node());
-                let what = match self.rng.below(3) {
-                    0 => Meddling::Drop,
-                    1 => Meddling::Double,
-                    _ => Meddling::Delay(Span::millis(400)),
+                let (from, to) = (node, self.random_node());
+                let action = match self.rng.below(3) {
+                    0 => MessageFault::Drop,
+                    1 => MessageFault::Duplicate,
+                    _ => MessageFault::Delay(Duration::millis(400)),
                 };
-                self.world.meddle(from, to, 0, what, &mut self.out);
+                self.world.inject_message_fault(from, to, 0, action, &mut self.out);
             }
         }
-        self.digest();
+        self.process_events();
     }
 
     /// Partitions the leader from a minority, then from one more voter, which campaigns at that
     /// moment.
-    fn isolate(&mut self) {
+    fn isolate_leader(&mut self) {
         let Some(leader) = self.leaders().pop() else { return };
         let Some(replica) = self.world.machine(leader) else { return };
         let mut others = replica.node.members().voters.clone();
@@ -122,148 +133,151 @@ impl Day {
         }
         let first = self.rng.below(others.len() as u64) as usize;
         others.rotate_left(first);
-        let stands = others[0];
-        let deaf = others[others.len() - others.len() / 2..].to_vec();
+        let candidate = others[0];
+        let minority = others[others.len() - others.len() / 2..].to_vec();
         self.world.heal(&mut self.out);
         for node in others.iter().copied() {
             self.world.start(node, &mut self.out);
             self.world.resume(node, &mut self.out);
         }
         let pause = self.rng.between(20, 200);
-        self.run(Span::millis(pause));
-        let (left, right) = (Side::These(vec![leader]), Side::These(deaf));
-        let one_way = self.rng.chance(500_000);
-        self.world.cut(Cut { left, right, one_way }, &mut self.out);
+        self.run(Duration::millis(pause));
+        let (left, right) = (NodeSelector::Only(vec![leader]), NodeSelector::Only(minority));
+        let one_way = self.rng.bernoulli(500_000);
+        self.world.partition(NetworkPartition { left, right, one_way }, &mut self.out);
         for _ in 0..self.rng.between(5, 20) {
             self.write();
-            self.run(Span::millis(25));
+            self.run(Duration::millis(25));
         }
-        let (left, right) = (Side::These(vec![leader]), Side::These(vec![stands]));
-        self.world.cut(Cut { left, right, one_way: false }, &mut self.out);
-        self.ask(stands, Order::Raft(Request::Campaign));
+        let (left, right) = (NodeSelector::Only(vec![leader]), NodeSelector::Only(vec![candidate]));
+        self.world.partition(NetworkPartition { left, right, one_way: false }, &mut self.out);
+        self.submit(candidate, TestCommand::Raft(Request::Campaign));
         self.outcome.isolated += 1;
         for _ in 0..self.rng.between(5, 25) {
             let pause = self.rng.between(1, 10);
-            self.run(Span::millis(pause));
+            self.run(Duration::millis(pause));
             self.write();
             for node in self.leaders() {
-                self.ask(node, Order::Raft(Request::Read { lease: true }));
+                self.submit(node, TestCommand::Raft(Request::Read { lease: true }));
             }
         }
     }
 
     /// Makes a follower need a snapshot. Mid-transfer, either the leader fails, or the follower
     /// crashes and receives a duplicate chunk.
-    fn break_off(&mut self) {
-        let (node, Some(leader)) = (self.node(), self.leaders().pop()) else { return };
-        if node == leader || self.liar == Some(node) || self.liar == Some(leader) {
+    fn interrupt_snapshot(&mut self) {
+        let (node, Some(leader)) = (self.random_node(), self.leaders().pop()) else { return };
+        if node == leader || self.lying_disk == Some(node) || self.lying_disk == Some(leader) {
             return;
         }
         self.world.crash(node, &mut self.out);
         for _ in 0..self.rng.between(3, 12) {
             self.write();
             let pause = self.rng.between(1, 30);
-            self.run(Span::millis(pause));
+            self.run(Duration::millis(pause));
         }
-        self.ask(leader, Order::Compact);
+        self.submit(leader, TestCommand::Compact);
         self.world.start(node, &mut self.out);
-        let late = self.rng.chance(500_000);
-        let mut doubled = false;
+        let late = self.rng.bernoulli(500_000);
+        let mut duplicated = false;
         for _ in 0..100 {
-            doubled |= late && !doubled && self.double_first_piece(leader, node);
-            let incoming = self.world.machine(node).and_then(|it| it.node.incoming());
+            duplicated |= late && !duplicated && self.duplicate_first_chunk(leader, node);
+            let incoming = self.world.machine(node).and_then(|it| it.node.incoming_snapshot());
             let enough = if late { 100 * self.rng.between(1, 6) } else { 0 };
             if incoming.is_none_or(|it| it.offset < enough) {
-                self.run(Span::micros(700));
+                self.run(Duration::micros(700));
                 continue;
             }
-            self.outcome.broken_off += 1;
+            self.outcome.interrupted_snapshots += 1;
             if late {
                 self.world.crash(node, &mut self.out);
                 let down = self.rng.between(1, 150);
-                self.run(Span::millis(down));
+                self.run(Duration::millis(down));
                 self.world.start(node, &mut self.out);
-            } else if self.rng.chance(500_000) {
+            } else if self.rng.bernoulli(500_000) {
                 self.world.crash(leader, &mut self.out);
             } else {
-                let (left, right) = (Side::These(vec![leader]), Side::AllBut(vec![leader]));
-                self.world.cut(Cut { left, right, one_way: false }, &mut self.out);
+                let (left, right) =
+                    (NodeSelector::Only(vec![leader]), NodeSelector::AllExcept(vec![leader]));
+                self.world
+                    .partition(NetworkPartition { left, right, one_way: false }, &mut self.out);
             }
             break;
         }
-        self.digest();
+        self.process_events();
     }
 
     /// Corrupts a disk in a bare majority, then crashes that node again during its recovery write,
     /// keeping an arbitrary subset of in-flight writes. A lagging node then campaigns.
-    fn fall_again(&mut self, node: NodeId) {
+    fn crash_during_recovery(&mut self, node: NodeId) {
         let Some(leader) = self.leaders().pop().filter(|leader| *leader != node) else { return };
         let Some(replica) = self.world.machine(leader) else { return };
-        let mut behind = replica.node.members().voters.clone();
-        let lack = behind.len() / 2;
-        behind.retain(|other| *other != leader && *other != node);
-        behind.truncate(lack);
+        let mut lagging = replica.node.members().voters.clone();
+        let minority_size = lagging.len() / 2;
+        lagging.retain(|other| *other != leader && *other != node);
+        lagging.truncate(minority_size);
         self.world.heal(&mut self.out);
-        let (left, right) = (Side::These(behind.clone()), Side::AllBut(behind.clone()));
-        self.world.cut(Cut { left, right, one_way: false }, &mut self.out);
+        let (left, right) =
+            (NodeSelector::Only(lagging.clone()), NodeSelector::AllExcept(lagging.clone()));
+        self.world.partition(NetworkPartition { left, right, one_way: false }, &mut self.out);
         for _ in 0..self.rng.between(1, 6) {
             self.write();
-            self.run(Span::millis(25));
+            self.run(Duration::millis(25));
         }
-        let sync = Spread::Constant(Span::millis(self.rng.between(20, 100)));
+        let sync = DelayDistribution::Constant(Duration::millis(self.rng.between(20, 100)));
         self.world.set_disk(node, DiskProfile { sync, ..DiskProfile::default() }, &mut self.out);
         self.world.corrupt(node, &mut self.out);
         self.world.crash(node, &mut self.out);
         self.world.start(node, &mut self.out);
         let pause = self.rng.between(1, 60);
-        self.run(Span::millis(pause));
-        self.world.loosen(node, &mut self.out);
+        self.run(Duration::millis(pause));
+        self.world.enable_torn_writes(node, &mut self.out);
         let pause = self.rng.between(1, 60);
-        self.run(Span::millis(pause));
+        self.run(Duration::millis(pause));
         self.world.crash(node, &mut self.out);
-        if self.rng.chance(700_000) {
+        if self.rng.bernoulli(700_000) {
             self.world.crash(leader, &mut self.out);
         }
         self.world.heal(&mut self.out);
         self.world.start(node, &mut self.out);
-        if let Some(first) = behind.first() {
-            self.ask(*first, Order::Raft(Request::Campaign));
+        if let Some(first) = lagging.first() {
+            self.submit(*first, TestCommand::Raft(Request::Campaign));
         }
-        self.outcome.fell_again += 1;
+        self.outcome.recovery_crashes += 1;
     }
 
-    fn double_first_piece(&mut self, leader: NodeId, node: NodeId) -> bool {
-        let between = |flight: &Flight| flight.from == leader && flight.to == node;
+    fn duplicate_first_chunk(&mut self, leader: NodeId, node: NodeId) -> bool {
+        let between = |flight: &InFlightMessage| flight.from == leader && flight.to == node;
         let mut flights: Vec<_> =
-            self.world.flights().filter(|(flight, _)| between(flight)).collect();
+            self.world.in_flight().filter(|(flight, _)| between(flight)).collect();
         flights.sort_by_key(|(flight, _)| flight.due);
         let first = |message: &Message<Numbers>| {
-            matches!(message.body, Body::InstallSnapshot { offset: 0, whole: None, .. })
+            matches!(message.body, Body::InstallSnapshot { offset: 0, snapshot: None, .. })
         };
-        let Some(place) = flights.iter().position(|(_, message)| first(message)) else {
+        let Some(position) = flights.iter().position(|(_, message)| first(message)) else {
             return false;
         };
-        let late = Meddling::Delay(Span::millis(self.rng.between(20, 300)));
+        let late = MessageFault::Delay(Duration::millis(self.rng.between(20, 300)));
         let out = &mut self.out;
-        self.world.meddle(leader, node, place, Meddling::Double, out);
-        self.world.meddle(leader, node, place, late, out);
-        self.outcome.late_pieces += 1;
+        self.world.inject_message_fault(leader, node, position, MessageFault::Duplicate, out);
+        self.world.inject_message_fault(leader, node, position, late, out);
+        self.outcome.late_chunks += 1;
         true
     }
 
-    pub(super) fn mend(&mut self) {
+    pub(super) fn heal_all(&mut self) {
         self.world.heal(&mut self.out);
-        let well = LinkProfile::default();
-        let change = Change {
-            loss: Some(well.loss),
-            duplicate: Some(well.duplicate),
-            reorder: Some(well.reorder),
-            slow: Some(well.slow),
-            ..Change::default()
+        let healthy = LinkProfile::default();
+        let change = LinkChange {
+            loss: Some(healthy.loss),
+            duplicate: Some(healthy.duplicate),
+            reorder: Some(healthy.reorder),
+            slowdown: Some(healthy.slowdown),
+            ..LinkChange::default()
         };
-        let (from, to) = (Side::AllBut(vec![]), Side::AllBut(vec![]));
-        self.world.rule(Rule { from, to, change }, &mut self.out);
-        for node in std::mem::take(&mut self.filled) {
+        let (from, to) = (NodeSelector::AllExcept(vec![]), NodeSelector::AllExcept(vec![]));
+        self.world.add_rule(LinkRule { from, to, change }, &mut self.out);
+        for node in std::mem::take(&mut self.full_disks) {
             // A write may have failed of which the node has not heard yet.
             self.world.crash(node, &mut self.out);
         }
@@ -272,6 +286,6 @@ impl Day {
             self.world.resume(node, &mut self.out);
             self.world.start(node, &mut self.out);
         }
-        self.digest();
+        self.process_events();
     }
 }

@@ -1,0 +1,115 @@
+//! Test vectors for ketama, jump hash, Maglev and Redis Cluster slots.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use shardlab::base::hash::md5;
+use shardlab::placement::jump::jump as bucket;
+use shardlab::placement::maglev::populate;
+use shardlab::placement::preset::ketama_points;
+use shardlab::placement::slots::redis_slot;
+
+use crate::ComputedFields;
+use crate::vector::{TestVector, VectorError, hex, number};
+
+/// Bounds the time spent filling a table.
+const MAX_MAGLEV_SIZE: u64 = 10_000_000;
+/// The reference jump hash takes the bucket count as an `i32`.
+const MAX_BUCKETS: u64 = (1 << 31) - 1;
+
+pub(crate) fn redis(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+    Ok(vec![("slot".to_owned(), json!(redis_slot(&vector.input()?)))])
+}
+
+/// The key's bucket for one bucket count, or for each count in a range.
+pub(crate) fn jump(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+    let key = vector.number("key")?;
+    let of = |count: u64| match count {
+        1..=MAX_BUCKETS => Ok(bucket(key, count as u32)),
+        _ => Err(VectorError::field("buckets", "a positive 32-bit signed integer")),
+    };
+    let computed = match vector.0["buckets"].as_str().and_then(|text| text.split_once("..")) {
+        Some((low, high)) => {
+            let (Ok(low), Ok(high)) = (low.parse::<u64>(), high.trim_start_matches('=').parse())
+            else {
+                return Err(VectorError::field("buckets", "a range"));
+            };
+            if high > low.saturating_add(100_000) {
+                return Err(VectorError::field("buckets", "a shorter range"));
+            }
+            json!((low..=high).map(of).collect::<Result<Vec<_>, _>>()?)
+        }
+        None => json!(of(vector.number("buckets")?)?),
+    };
+    Ok(vec![("expect".to_owned(), computed)])
+}
+
+pub(crate) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+    let size = vector.number("M")?;
+    if !(2..=MAX_MAGLEV_SIZE).contains(&size)
+        || (2..).take_while(|d| d * d <= size).any(|d| size % d == 0)
+    {
+        return Err(VectorError::field("M", "a prime"));
+    }
+    let order = |value: &Value| -> Option<(u32, u32)> {
+        let (offset, skip) = (number(&value[0])?, number(&value[1])?);
+        // Any other skip would never meet a free slot.
+        (1..size).contains(&skip).then_some(((offset % size) as u32, skip as u32))
+    };
+    let orders: Option<Vec<(u32, u32)>> = vector.list("offset_skip")?.iter().map(order).collect();
+    let orders =
+        orders.ok_or_else(|| VectorError::field("offset_skip", "pairs with a skip below M"))?;
+    let permutation = |(offset, skip): &(u32, u32)| {
+        (0..size).map(|step| (u64::from(*offset) + step * u64::from(*skip)) % size).collect()
+    };
+    let permutations: Vec<Vec<u64>> = orders.iter().map(permutation).collect();
+    let mut computed = vec![
+        ("permutation".to_owned(), json!(permutations)),
+        ("table_all".to_owned(), json!(populate(size as u32, &orders, &vec![100; orders.len()]))),
+    ];
+    for removed in 0..orders.len() {
+        // The remaining backends keep their original indices.
+        let mut rest = orders.clone();
+        rest.remove(removed);
+        let table = populate(size as u32, &rest, &vec![100; rest.len()]);
+        let numbered = |at: u32| at + u32::from(at as usize >= removed);
+        let table: Vec<u32> = table.into_iter().map(numbered).collect();
+        computed.push((format!("table_without_B{removed}"), json!(table)));
+    }
+    Ok(computed)
+}
+
+pub(crate) fn ketama(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
+    let servers = vector.0["servers"]
+        .as_object()
+        .ok_or_else(|| VectorError::field("servers", "an object"))?;
+    let memory: Option<Vec<(&str, u64)>> =
+        servers.iter().map(|(name, memory)| Some((name.as_str(), number(memory)?))).collect();
+    let servers = memory.ok_or_else(|| VectorError::field("servers", "numeric weights"))?;
+    let points: Vec<(u32, &str)> =
+        ketama_points(&servers).into_iter().map(|(point, at)| (point, servers[at].0)).collect();
+    let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
+    let mut lines = String::new();
+    for (point, name) in &points {
+        *counts.entry(name).or_default() += 1;
+        lines.push_str(&format!("{point} {name}\n"));
+    }
+    let length = |field: &str| vector.0[field].as_array().map_or(0, Vec::len).min(points.len());
+    let lookup = |key: &str| {
+        let digest = md5(key.as_bytes());
+        let hash = u32::from_le_bytes([digest[0], digest[1], digest[2], digest[3]]);
+        let at = points.partition_point(|(point, _)| *point < hash);
+        points.get(at).or(points.first()).map(|(_, name)| *name)
+    };
+    let lookup_keys = vector.0["lookups"].as_object();
+    let lookups: BTreeMap<&String, Option<&str>> =
+        lookup_keys.into_iter().flatten().map(|(key, _)| (key, lookup(key))).collect();
+    Ok(vec![
+        ("points".to_owned(), json!(points.len())),
+        ("points_per_server".to_owned(), json!(counts)),
+        ("first_points".to_owned(), json!(points[..length("first_points")])),
+        ("last_points".to_owned(), json!(points[points.len() - length("last_points")..])),
+        ("continuum_md5".to_owned(), json!(hex(&md5(lines.as_bytes())))),
+        ("lookups".to_owned(), json!(lookups)),
+    ])
+}

@@ -1,0 +1,83 @@
+//! A wall-clock budget for one event, to keep the UI responsive.
+//!
+//! Work that cannot yield reports its row count periodically. Once over budget it is interrupted
+//! and the caller discards the partial result. The clock thus affects when a result is computed,
+//! never its value.
+
+use core::sync::atomic::Ordering::Relaxed;
+use core::sync::atomic::{AtomicBool, AtomicU32};
+
+/// The soft limit applies only above this many rows, so a slow host does not interrupt small jobs.
+pub const ROW_THRESHOLD: u32 = 2_000_000;
+const SOFT_LIMIT_MS: u32 = 300;
+/// Applies regardless of row count, since single rows can be expensive.
+const HARD_LIMIT_MS: u32 = 3_000;
+
+/// Tracks one computation at a time.
+#[derive(Debug)]
+pub struct ExecutionBudget {
+    /// Receives the number of new rows and returns the time in milliseconds.
+    clock: fn(u32) -> u32,
+    rows: AtomicU32,
+    /// Time of the first charge.
+    started_ms: AtomicU32,
+    interruptible: AtomicBool,
+    interrupted: AtomicBool,
+}
+
+/// `None` means unlimited.
+pub type BudgetRef = Option<&'static ExecutionBudget>;
+
+impl ExecutionBudget {
+    #[must_use]
+    pub const fn new(clock: fn(u32) -> u32) -> Self {
+        Self {
+            clock,
+            rows: AtomicU32::new(0),
+            started_ms: AtomicU32::new(0),
+            interruptible: AtomicBool::new(false),
+            interrupted: AtomicBool::new(false),
+        }
+    }
+
+    /// Starts an interruptible computation.
+    pub fn begin(&self) {
+        self.rows.store(0, Relaxed);
+        self.interruptible.store(true, Relaxed);
+    }
+
+    /// Ends the computation and returns whether it was interrupted.
+    #[must_use]
+    pub fn end(&self) -> bool {
+        let interrupted = self.interrupted.load(Relaxed);
+        self.rows.store(0, Relaxed);
+        self.interruptible.store(false, Relaxed);
+        self.interrupted.store(false, Relaxed);
+        interrupted
+    }
+
+    /// Accounts for processed rows; returns false if the computation must stop.
+    #[must_use]
+    pub fn charge(&self, new_rows: u32) -> bool {
+        let (before, now) = (self.rows.load(Relaxed), (self.clock)(new_rows));
+        if before == 0 {
+            self.started_ms.store(now, Relaxed);
+        }
+        let rows = before.saturating_add(new_rows);
+        self.rows.store(rows, Relaxed);
+        let elapsed = now.wrapping_sub(self.started_ms.load(Relaxed));
+        let limit = if rows > ROW_THRESHOLD { SOFT_LIMIT_MS } else { HARD_LIMIT_MS };
+        if elapsed > limit && self.interruptible.load(Relaxed) {
+            self.interrupted.store(true, Relaxed);
+        }
+        !self.interrupted.load(Relaxed)
+    }
+
+    /// Returns and resets the row count.
+    #[must_use]
+    pub fn take_rows(&self) -> u32 {
+        let rows = self.rows.load(Relaxed);
+        self.rows.store(0, Relaxed);
+        rows
+    }
+}

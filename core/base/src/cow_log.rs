@@ -1,0 +1,131 @@
+//! A paged copy-on-write log with prefix and suffix truncation.
+//!
+//! Simulation checkpoints clone every replica's log, so cloning must be O(1).
+
+use super::append_buffer::AppendBuffer;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+
+const PAGE_LEN: usize = 16;
+
+#[derive(Clone, Debug)]
+pub struct CowLog<T> {
+    pages: Rc<Vec<AppendBuffer<T, PAGE_LEN>>>,
+    /// Number of items in `pages`, cached to avoid a dereference.
+    paged_len: usize,
+    /// The page that is being filled.
+    tail: AppendBuffer<T, PAGE_LEN>,
+    /// Offset of the first live item; at most one page.
+    start: usize,
+}
+
+impl<T> Default for CowLog<T> {
+    fn default() -> Self {
+        Self { pages: Rc::default(), paged_len: 0, tail: AppendBuffer::default(), start: 0 }
+    }
+}
+
+impl<T: PartialEq> PartialEq for CowLog<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter_from(0).eq(other.iter_from(0))
+    }
+}
+
+impl<T> CowLog<T> {
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.paged_len + self.tail.len() - self.start
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    #[must_use]
+    pub fn get(&self, index: usize) -> Option<&T> {
+        let index = index.checked_add(self.start)?;
+        match index.checked_sub(self.paged_len) {
+            Some(index) => self.tail.get(index),
+            None => self.pages.get(index / PAGE_LEN)?.get(index % PAGE_LEN),
+        }
+    }
+
+    #[must_use]
+    pub fn last(&self) -> Option<&T> {
+        self.get(self.len().checked_sub(1)?)
+    }
+
+    pub fn iter_from(&self, index: usize) -> impl DoubleEndedIterator<Item = &T> {
+        (index..self.len()).filter_map(|index| self.get(index))
+    }
+}
+
+impl<T: Clone> CowLog<T> {
+    pub fn push(&mut self, item: T) {
+        if self.tail.len() == PAGE_LEN {
+            Rc::make_mut(&mut self.pages).push(core::mem::take(&mut self.tail));
+            self.paged_len += PAGE_LEN;
+        }
+        self.tail.push(item);
+    }
+
+    pub fn drop_front(&mut self, count: usize) {
+        self.start += count.min(self.len());
+        let full_pages = (self.start / PAGE_LEN).min(self.pages.len());
+        Rc::make_mut(&mut self.pages).drain(..full_pages);
+        self.start -= full_pages * PAGE_LEN;
+        self.paged_len -= full_pages * PAGE_LEN;
+        if self.is_empty() {
+            *self = Self::default();
+        }
+    }
+
+    pub fn truncate(&mut self, count: usize) {
+        let end = count.min(self.len()) + self.start;
+        if let Some(page) = self.pages.get(end / PAGE_LEN) {
+            self.tail = page.clone();
+            Rc::make_mut(&mut self.pages).truncate(end / PAGE_LEN);
+            self.paged_len = self.pages.len() * PAGE_LEN;
+        }
+        self.tail.truncate(end - self.paged_len);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Rng;
+
+    #[test]
+    fn matches_vec_and_clones_are_isolated() {
+        let mut rng = Rng::derive(1, 2);
+        let (mut log, mut model) = (CowLog::default(), Vec::new());
+        for _ in 0..3_000 {
+            let before = (log.clone(), model.clone());
+            let index = rng.below(model.len() as u64 + 2) as usize;
+            match rng.below(8) {
+                0 => {
+                    log.truncate(index);
+                    model.truncate(index);
+                }
+                1 => {
+                    log.drop_front(index);
+                    model.drain(..index.min(model.len()));
+                }
+                _ => (0..rng.below(40)).for_each(|_| {
+                    let item = rng.next_u64();
+                    log.push(item);
+                    model.push(item);
+                }),
+            }
+            for (log, model) in [(&log, &model), (&before.0, &before.1)] {
+                assert!(
+                    log.iter_from(0).eq(model) && log.iter_from(index).eq(model.iter().skip(index))
+                );
+                assert_eq!((log.len(), log.last()), (model.len(), model.last()));
+                assert_eq!((log.get(index), log.get(usize::MAX)), (model.get(index), None));
+            }
+        }
+    }
+}

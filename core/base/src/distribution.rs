@@ -1,0 +1,103 @@
+//! Probability distributions for delays.
+
+use super::fixed::{exp2, log2};
+use super::{Duration, Rng};
+use crate::hash::tagged;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DelayDistribution {
+    Constant(Duration),
+    Uniform(Duration, Duration),
+    /// Clamped at zero.
+    Normal {
+        mean: Duration,
+        deviation: Duration,
+    },
+    /// Log-normal.
+    Longtail {
+        median: Duration,
+        p99: Duration,
+    },
+}
+
+tagged!(DelayDistribution {
+    0 Constant(a),
+    1 Uniform(a, b),
+    2 Normal { mean, deviation },
+    3 Longtail { median, p99 },
+});
+
+impl DelayDistribution {
+    pub const ZERO: Self = Self::Constant(Duration::ZERO);
+
+    #[inline]
+    pub fn sample(&self, rng: &mut Rng) -> Duration {
+        match *self {
+            Self::Constant(delay) => delay,
+            Self::Uniform(low, high) => Duration(rng.between(low.0, high.0)),
+            Self::Normal { .. } | Self::Longtail { .. } => self.sample_gaussian(rng),
+        }
+    }
+
+    /// Out of line so that `sample` stays small enough to inline.
+    fn sample_gaussian(&self, rng: &mut Rng) -> Duration {
+        match *self {
+            Self::Constant(_) | Self::Uniform(..) => self.median(),
+            Self::Normal { mean, deviation } => {
+                let offset = i128::from(rng.normal()) * i128::from(deviation.0) / 65_536;
+                Duration((i128::from(mean.0) + offset).clamp(0, i128::from(u64::MAX)) as u64)
+            }
+            Self::Longtail { median, p99 } => {
+                // The 99th percentile of a normal variate is 2.326 deviations out.
+                let log_ratio = log2(p99.0.max(1)).saturating_sub(log2(median.0.max(1)));
+                let power =
+                    i128::from(log_ratio) * i128::from(rng.normal()) * 1_000 / 2_326 / 65_536;
+                let factor = exp2(power.clamp(-(20 << 32), 20 << 32) as i64);
+                Duration(((u128::from(median.0) * u128::from(factor)) >> 32).min(1 << 60) as u64)
+            }
+        }
+    }
+
+    #[must_use]
+    pub fn median(&self) -> Duration {
+        match *self {
+            Self::Constant(delay) => delay,
+            Self::Uniform(low, high) => Duration(low.0 / 2 + high.0 / 2),
+            Self::Normal { mean, .. } => mean,
+            Self::Longtail { median, .. } => median,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::vec::Vec;
+
+    #[test]
+    fn a_long_tail_keeps_its_median_and_its_p99() {
+        let distribution =
+            DelayDistribution::Longtail { median: Duration::millis(10), p99: Duration::millis(80) };
+        let mut rng = Rng::derive(1, 9);
+        let mut samples: Vec<u64> = (0..20_000).map(|_| distribution.sample(&mut rng).0).collect();
+        samples.sort_unstable();
+        assert!((9_500..10_500).contains(&samples[10_000]), "{}", samples[10_000]);
+        assert!((68_000..92_000).contains(&samples[19_800]), "{}", samples[19_800]);
+    }
+
+    #[test]
+    fn extreme_parameters_do_not_overflow() {
+        let mut rng = Rng::derive(1, 1);
+        let end = Duration(u64::MAX);
+        for distribution in [
+            DelayDistribution::Uniform(Duration::ZERO, end),
+            DelayDistribution::Normal { mean: end, deviation: end },
+            DelayDistribution::Longtail { median: end, p99: end },
+            DelayDistribution::Longtail { median: Duration::ZERO, p99: Duration::ZERO },
+        ] {
+            for _ in 0..100 {
+                let _ = distribution.sample(&mut rng);
+            }
+        }
+    }
+}

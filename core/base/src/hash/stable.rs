@@ -1,0 +1,219 @@
+//! Platform-independent hashing for trace digests.
+
+use super::mix;
+use crate::wide::mul_wide;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use core::ops::Deref;
+
+/// A platform-independent hasher: `usize` is always hashed as 64 bits.
+pub type StableHasher = WordHasher<Accumulator>;
+
+/// [`Hash`] restricted to the trace hasher, so that type-erased values can implement it with one
+/// virtual call per value instead of one per word.
+pub trait Digest {
+    /// Feeds the value to the hasher.
+    fn digest(&self, state: &mut StableHasher);
+}
+
+impl<T: Hash> Digest for T {
+    #[inline]
+    fn digest(&self, state: &mut StableHasher) {
+        self.hash(state);
+    }
+}
+
+/// Encodes hasher input as 64-bit words and feeds them to a sink.
+#[derive(Clone, Debug, Default)]
+pub struct WordHasher<S>(S);
+
+pub trait WordSink {
+    fn push_word(&mut self, word: u64);
+    /// Words are little-endian.
+    fn push_words(&mut self, words: &[[u8; 8]]);
+    fn finalize(&self) -> u64;
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Accumulator(u64);
+
+#[inline(always)]
+fn mix_word(sum: u64, word: u64) -> u64 {
+    let one = sum ^ (word ^ 0x2d35_8dcc_aa6c_78a5);
+    let (high, low) = mul_wide(one, 0x8bb8_4b93_962e_acc9 ^ word.rotate_left(32));
+    sum.rotate_left(23) ^ low ^ high
+}
+
+impl WordSink for Accumulator {
+    #[inline]
+    fn push_word(&mut self, word: u64) {
+        self.0 = mix_word(self.0, word);
+    }
+
+    fn push_words(&mut self, mut words: &[[u8; 8]]) {
+        let mut sum = self.0;
+        while let [word, rest @ ..] = words {
+            (sum, words) = (mix_word(sum, u64::from_le_bytes(*word)), rest);
+        }
+        self.0 = sum;
+    }
+
+    fn finalize(&self) -> u64 {
+        mix(self.0)
+    }
+}
+
+/// Records the words for later replay.
+impl WordSink for Vec<u8> {
+    fn push_word(&mut self, word: u64) {
+        self.push_words(&[word.to_le_bytes()]);
+    }
+
+    fn push_words(&mut self, words: &[[u8; 8]]) {
+        self.extend_from_slice(words.as_flattened());
+    }
+
+    fn finalize(&self) -> u64 {
+        StableHasher::of(self)
+    }
+}
+
+impl StableHasher {
+    /// The digest of one value.
+    #[must_use]
+    pub fn of<T: Hash + ?Sized>(value: &T) -> u64 {
+        let mut hasher = Self::default();
+        value.hash(&mut hasher);
+        hasher.finish()
+    }
+}
+
+impl<S: WordSink> Hasher for WordHasher<S> {
+    fn finish(&self) -> u64 {
+        self.0.finalize()
+    }
+
+    fn write(&mut self, bytes: &[u8]) {
+        let (words, rest) = bytes.as_chunks();
+        self.0.push_words(words);
+        if !rest.is_empty() {
+            let mut word = [0; 8];
+            word[..rest.len()].copy_from_slice(rest);
+            self.0.push_word(u64::from_le_bytes(word) ^ (rest.len() as u64) << 56);
+        }
+    }
+
+    fn write_u8(&mut self, number: u8) {
+        self.0.push_word(u64::from(number));
+    }
+    fn write_u16(&mut self, number: u16) {
+        self.0.push_word(u64::from(number));
+    }
+    fn write_u32(&mut self, number: u32) {
+        self.0.push_word(u64::from(number));
+    }
+    fn write_u64(&mut self, number: u64) {
+        self.0.push_word(number);
+    }
+    fn write_usize(&mut self, number: usize) {
+        self.0.push_word(number as u64);
+    }
+    fn write_i8(&mut self, number: i8) {
+        self.0.push_word(number as u64);
+    }
+    fn write_i16(&mut self, number: i16) {
+        self.0.push_word(number as u64);
+    }
+    fn write_i32(&mut self, number: i32) {
+        self.0.push_word(number as u64);
+    }
+    fn write_i64(&mut self, number: i64) {
+        self.0.push_word(number as u64);
+    }
+    fn write_isize(&mut self, number: isize) {
+        self.0.push_word(number as u64);
+    }
+}
+
+/// A shared immutable value with cached hasher input, so that a broadcast traverses it once rather
+/// than once per message.
+#[derive(Debug)]
+pub struct Prehashed<T>(Rc<(T, Vec<u8>)>);
+
+/// Above this size only the digest is cached; otherwise broadcasting a cluster map takes quadratic
+/// time.
+const MAX_CACHED_BYTES: usize = 1 << 16;
+
+impl<T: Hash> Prehashed<T> {
+    #[must_use]
+    pub fn new(value: T) -> Self {
+        let mut words = WordHasher(Vec::new());
+        value.hash(&mut words);
+        if words.0.len() > MAX_CACHED_BYTES {
+            words.0 = words.finish().to_le_bytes().into();
+        }
+        Self(Rc::new((value, words.0)))
+    }
+}
+
+impl<T> Clone for Prehashed<T> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<T> Deref for Prehashed<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.0.0
+    }
+}
+
+/// Hashes like the inner value, or as its digest above `MAX_CACHED_BYTES`.
+impl<T> Hash for Prehashed<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write(&self.0.1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::position;
+    use super::*;
+
+    #[test]
+    fn prehashed_hashes_like_inner_value() {
+        let value = (1_u8, "a name of some length", [7_i64, -7], Some(3_usize), ());
+        let sent = Prehashed::new(value);
+        assert_eq!(StableHasher::of(&sent), StableHasher::of(&value));
+        assert_eq!(StableHasher::of(&(9_u32, &sent, "b")), StableHasher::of(&(9_u32, value, "b")));
+        assert_eq!(sent.1, value.1);
+    }
+
+    #[test]
+    fn large_value_is_cached_as_digest() {
+        let large = |last: u32| Prehashed::new((alloc::vec![Some(1_u32); MAX_CACHED_BYTES], last));
+        assert_eq!(large(1).0.1.len(), 8);
+        assert_ne!(StableHasher::of(&large(1)), StableHasher::of(&large(2)));
+    }
+
+    #[test]
+    fn the_digest_is_pinned() {
+        // Shared links and golden files depend on these values; they must never change.
+        assert_eq!(StableHasher::of(&(1_u32, "n1", 7_u64)), 15_717_688_703_185_704_811);
+        assert_eq!(position("user:1"), 4_276_021_600_403_166_465);
+        assert_ne!(StableHasher::of("ab"), StableHasher::of("ba"));
+        assert_ne!(StableHasher::of(&[0_u8; 3]), StableHasher::of(&[0_u8; 4]));
+    }
+
+    #[test]
+    fn sizes_and_discriminants_count_the_same_on_every_host() {
+        let mut wide = StableHasher::default();
+        5_usize.hash(&mut wide);
+        let mut fixed = StableHasher::default();
+        5_u64.hash(&mut fixed);
+        assert_eq!(wide.finish(), fixed.finish());
+    }
+}

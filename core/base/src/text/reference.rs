@@ -1,0 +1,43 @@
+//! Sections of the scenario language reference.
+
+use super::KeywordDoc;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReferenceSection {
+    pub title: &'static str,
+    pub entries: Vec<ReferenceEntry>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReferenceEntry {
+    pub keyword: &'static str,
+    pub description: &'static str,
+    /// An example statement.
+    pub line: String,
+}
+
+impl ReferenceSection {
+    /// The first example after the description's last colon, or else the keyword itself.
+    #[must_use]
+    pub fn example((keyword, description): KeywordDoc) -> &'static str {
+        let examples = description.rsplit_once(": ").map_or(keyword, |(_, examples)| examples);
+        examples.split(',').next().filter(|it| it.contains(keyword)).unwrap_or(keyword)
+    }
+
+    /// `line` builds the example statement for each keyword.
+    #[must_use]
+    pub fn new(
+        title: &'static str,
+        keywords: &[KeywordDoc],
+        line: impl Fn(KeywordDoc) -> String,
+    ) -> Self {
+        let to_entry = |entry: &KeywordDoc| ReferenceEntry {
+            keyword: entry.0,
+            description: entry.1,
+            line: line(*entry),
+        };
+        Self { title, entries: keywords.iter().map(to_entry).collect() }
+    }
+}

@@ -1,0 +1,71 @@
+//! Formats dependency cycles and the premises of inferred edges.
+
+use super::graph::{Edge, EdgeKind};
+use super::history::TxnHistory;
+use super::{Anomaly, CycleStep, DependencyEdge, DependencyKind};
+use crate::symbol::ABSENT;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+pub(super) fn describe_cycle(history: &TxnHistory, name: &'static str, edges: &[Edge]) -> Anomaly {
+    let count = history.transactions.len() as u32;
+    let display_id =
+        |node: u32| history.transactions.get(node as usize).map_or(0, |it| it.display_id);
+    let (mut cycle, mut links) = (Vec::new(), Vec::new());
+    let mut edges = edges.iter().peekable();
+    while let Some(edge) = edges.next() {
+        let mut to = edge.to;
+        // Follow hubs to the next transaction.
+        while to >= count {
+            let Some(next_edge) = edges.next() else { break };
+            to = next_edge.to;
+        }
+        let (key, value) = (history.symbols.display(edge.key), history.symbols.display(edge.value));
+        let relation = match edge.kind {
+            EdgeKind::Ww => format!("has its write of {key} replaced by"),
+            EdgeKind::Wr => format!("wrote {key} = {value}, which was read by"),
+            EdgeKind::Rw if edge.value == ABSENT => format!("did not see {key} as written by"),
+            EdgeKind::Rw => format!("read {key} up to {value}, which was replaced by"),
+            EdgeKind::PredicateRw => format!("did not find {key} = {value} as written by"),
+            EdgeKind::Process => String::from("was before, of the same client,"),
+            EdgeKind::Realtime | EdgeKind::FromHub => {
+                String::from("had ended before the beginning of")
+            }
+        };
+        let (first, second) = (display_id(edge.from), display_id(to));
+        let source =
+            edge.source().filter(|it| edge.kind == EdgeKind::Ww || ![edge.from, to].contains(it));
+        let reasons = match (edge.kind, source.map(display_id)) {
+            (EdgeKind::Rw | EdgeKind::PredicateRw, Some(writer)) => Vec::from([
+                format!("wr: T{first} read the {key} of T{writer}"),
+                format!("ww: T{second} wrote {key} after T{writer}"),
+            ]),
+            (EdgeKind::Ww, Some(reader)) => {
+                Vec::from([format!("what T{reader} read of {key} shows that order")])
+            }
+            _ => Vec::new(),
+        };
+        cycle.push(CycleStep {
+            from: edge.from,
+            description: format!("T{first} {relation} T{second}"),
+            reasons,
+        });
+        let how = match edge.kind {
+            EdgeKind::Ww => DependencyKind::WriteWrite,
+            EdgeKind::Wr => DependencyKind::WriteRead,
+            EdgeKind::Rw => DependencyKind::ReadWrite,
+            EdgeKind::PredicateRw => DependencyKind::PredicateReadWrite,
+            EdgeKind::Process | EdgeKind::Realtime | EdgeKind::FromHub => DependencyKind::Order,
+        };
+        let key = if how == DependencyKind::Order { "" } else { key };
+        let (key, value) = (String::from(key), String::from(value));
+        links.push(DependencyEdge { from: edge.from, to, kind: how, key, value, source });
+    }
+    let step = |hop: &CycleStep| match hop.reasons.is_empty() {
+        true => hop.description.clone(),
+        false => format!("{} ({})", hop.description, hop.reasons.join(", ")),
+    };
+    let steps: Vec<String> = cycle.iter().map(step).collect();
+    Anomaly { name, description: steps.join("; "), cycle, links }
+}

@@ -1,0 +1,283 @@
+//! The search model for keys connected by atomic batches.
+//!
+//! Linearizability is compositional only for single-key operations. If a batch writes `x = 1` and
+//! `y = 1` while `get x = 1` precedes `get y = 0`, each key alone is linearizable, but the batch
+//! would have to be both before the first read and after the second.
+//!
+//! A state is an interned tuple of per-key states. Per-key pruning stays valid, because a
+//! linearization of all keys projects onto a linearization of each.
+
+use super::key_history::{KeyHistory, OpenOp};
+use super::rows::OperationTable;
+use super::search::{DeadWrite, Lookahead, SearchModel};
+use super::single_key::SingleKeyModel;
+use super::space::StateId;
+use crate::history::{History, OPEN};
+use crate::symbol::Symbol;
+use alloc::vec::Vec;
+use shardlab_base::hash::mix;
+
+/// Pairs of a key index and the effect class on that key.
+type KeyEffects = Vec<(u32, u32)>;
+
+#[derive(Clone, Debug)]
+pub(super) struct MultiKeyModel {
+    rows: OperationTable,
+    key_models: Vec<SingleKeyModel>,
+    /// Indexed by class.
+    effects: Vec<KeyEffects>,
+    /// Concatenated state tuples; `table` is their hash index.
+    key_states: Vec<StateId>,
+    table: Vec<u32>,
+    /// Scratch tuple for the successor state.
+    next: Vec<StateId>,
+    /// Key index, required state, and whether that state may be reachable.
+    targets: Vec<(u32, StateId, bool)>,
+}
+
+impl MultiKeyModel {
+    /// Models `operations`, given in call order, truncated at time `until`.
+    pub(super) fn new(history: &History, keys: &[Symbol], operations: &[u32], until: u32) -> Self {
+        let mut sorted: Vec<(Symbol, u32)> = keys.iter().copied().zip(0..).collect();
+        sorted.sort();
+        let mut key_ops: Vec<Vec<u32>> = alloc::vec![Vec::new(); keys.len()];
+        for at in operations {
+            for access in history.accesses_of(&history.operations[*at as usize]) {
+                let index = sorted.binary_search_by_key(&access.key, |(key, _)| *key);
+                let Some((_, key)) = index.ok().and_then(|index| sorted.get(index)) else {
+                    continue;
+                };
+                let list = &mut key_ops[*key as usize];
+                if list.last() != Some(at) {
+                    list.push(*at);
+                }
+            }
+        }
+        let drafts = keys.iter().zip(&key_ops);
+        let mut drafts: Vec<(KeyHistory, Vec<OpenOp>)> =
+            drafts.map(|(key, key_ops)| KeyHistory::draft(history, *key, key_ops, until)).collect();
+        drop_useless(&mut drafts);
+        // (operation, key index, class on that key).
+        let mut all: Vec<(u32, u32, u32)> = Vec::new();
+        let mut key_models = Vec::new();
+        for (key, (mut key_history, open)) in (0..).zip(drafts) {
+            let classes = key_history.finish(&open, history);
+            let returned = key_history.rows.operations.iter().zip(&key_history.rows.classes);
+            all.extend(returned.map(|(at, class)| (*at, key, *class)));
+            all.extend(open.iter().zip(classes).map(|(open, class)| (open.0, key, class)));
+            key_models.push(SingleKeyModel::new(key_history));
+        }
+        all.sort();
+        let mut rows = OperationTable::default();
+        let (mut effects, mut open, mut open_effects): (
+            Vec<KeyEffects>,
+            Vec<(u32, u32)>,
+            Vec<KeyEffects>,
+        ) = Default::default();
+        for one in all.chunk_by(|one, other| one.0 == other.0) {
+            let operation = &history.operations[one[0].0 as usize];
+            let op_effects = one.iter().map(|(_, key, class)| (*key, *class)).collect();
+            if operation.return_time == OPEN || operation.return_time > until {
+                open.push((one[0].0, operation.call_time));
+                open_effects.push(op_effects);
+            } else {
+                rows.push(one[0].0, operation.call_time, operation.return_time);
+                effects.push(op_effects);
+            }
+        }
+        effects.append(&mut open_effects);
+        let (effects, _) = rows.classify(effects, open.into_iter());
+        let mut model = Self {
+            rows,
+            next: key_models.iter().map(|key_model| key_model.key_history.start).collect(),
+            key_models,
+            effects,
+            key_states: Vec::new(),
+            table: alloc::vec![0; 64],
+            targets: Vec::new(),
+        };
+        model.intern_next();
+        model
+    }
+
+    fn key_states(&self, state: StateId) -> &[StateId] {
+        let from = state as usize * self.key_models.len();
+        &self.key_states[from..from + self.key_models.len()]
+    }
+
+    fn slot(&self, key_states: &[StateId]) -> usize {
+        let mask = self.table.len() - 1;
+        let hash = key_states.iter().fold(1, |hash, state| mix(hash ^ u64::from(*state)));
+        let mut slot = hash as usize & mask;
+        while self.table[slot] > 0 && self.key_states(self.table[slot] - 1) != key_states {
+            slot = (slot + 1) & mask;
+        }
+        slot
+    }
+
+    /// Interns the tuple in `next`.
+    fn intern_next(&mut self) -> StateId {
+        let mut slot = self.slot(&self.next);
+        let count = self.key_states.len() / self.key_models.len().max(1);
+        if self.table[slot] == 0 {
+            if count * 2 >= self.table.len() {
+                self.table = alloc::vec![0; self.table.len() * 2];
+                for state in 0..count as StateId {
+                    let slot = self.slot(self.key_states(state));
+                    self.table[slot] = state + 1;
+                }
+                slot = self.slot(&self.next);
+            }
+            self.key_states.extend_from_slice(&self.next);
+            self.table[slot] = count as u32 + 1;
+        }
+        self.table[slot] - 1
+    }
+
+    fn key_effects(&self, class: u32) -> impl Iterator<Item = (&SingleKeyModel, u32, u32)> {
+        let effects = self.effects[class as usize].iter();
+        effects.map(|(key, class)| (&self.key_models[*key as usize], *key, *class))
+    }
+}
+
+/// Drops open operations that are useless on every key.
+fn drop_useless(drafts: &mut [(KeyHistory, Vec<OpenOp>)]) {
+    let mut useful_ops: Vec<u32> = Vec::new();
+    for (key_history, open) in drafts.iter() {
+        let useful = key_history.useful_states(open);
+        let needed = open.iter().filter(|(_, _, effect)| !key_history.is_useless(*effect, &useful));
+        useful_ops.extend(needed.map(|(at, ..)| *at));
+    }
+    useful_ops.sort();
+    for (_, open) in drafts {
+        open.retain(|(at, ..)| useful_ops.binary_search(at).is_ok());
+    }
+}
+
+impl SearchModel for MultiKeyModel {
+    fn rows(&self) -> &OperationTable {
+        &self.rows
+    }
+
+    fn key_count(&self) -> usize {
+        self.key_models.len()
+    }
+
+    fn initial_state(&self) -> StateId {
+        0
+    }
+
+    fn has_contradiction(&self) -> bool {
+        self.key_models.iter().any(SearchModel::has_contradiction)
+    }
+
+    fn is_read_only(&self, class: u32) -> bool {
+        self.key_effects(class).all(|(key_model, _, class)| key_model.is_read_only(class))
+    }
+
+    fn read_matches(&self, row: u32, state: StateId) -> bool {
+        let key_states = self.key_states(state);
+        let mut key_effects = self.key_effects(self.rows.classes[row as usize]);
+        key_effects.all(|(key_model, key, class)| {
+            key_model.key_history.read_matches(key_model.effect(class), key_states[key as usize])
+        })
+    }
+
+    fn step(&mut self, state: StateId, class: u32, history: &History) -> Option<StateId> {
+        let from = state as usize * self.key_models.len();
+        self.next.clear();
+        self.next.extend_from_slice(&self.key_states[from..from + self.key_models.len()]);
+        for (key, class) in &self.effects[class as usize] {
+            let next = &mut self.next[*key as usize];
+            *next = self.key_models[*key as usize].step(*next, *class, history)?;
+        }
+        Some(self.intern_next())
+    }
+
+    fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead> {
+        let from = state as usize * self.key_models.len();
+        self.next.clear();
+        self.next.extend_from_slice(&self.key_states[from..from + self.key_models.len()]);
+        let mut changes = false;
+        for (key, class) in &self.effects[class as usize] {
+            let (key_model, next) =
+                (&mut self.key_models[*key as usize], &mut self.next[*key as usize]);
+            let after = key_model.step(*next, *class, history)?;
+            if !key_model.is_read_only(*class) && !key_model.may_begin(after) {
+                return None;
+            }
+            changes |= after != *next;
+            *next = after;
+        }
+        let reached = |(key, state, _): &(u32, StateId, bool)| self.next[*key as usize] == *state;
+        Some(Lookahead {
+            changes,
+            reaches_target: !self.targets.is_empty() && self.targets.iter().all(reached),
+        })
+    }
+
+    fn set_target(&mut self, row: u32, state: StateId) {
+        self.targets.clear();
+        let Some(class) = self.rows.classes.get(row as usize) else { return };
+        let from = state as usize * self.key_models.len();
+        for (key, class) in &self.effects[*class as usize] {
+            let key_model = &self.key_models[*key as usize];
+            let Some(required) = key_model.effect(*class).required_state() else { continue };
+            let reached = self.key_states[from + *key as usize] == required;
+            self.targets.push((*key, required, reached || !key_model.key_history.producers_known));
+        }
+    }
+
+    fn add_candidate(&mut self, class: u32) {
+        for (key, required, reachable) in &mut self.targets {
+            let mut effects = self.effects[class as usize].iter().filter(|(one, _)| one == key);
+            let produces = |class: u32| self.key_models[*key as usize].key_history.produces(class);
+            *reachable |= effects.any(|(_, class)| produces(*class).contains(required));
+        }
+    }
+
+    fn is_target_reachable(&self) -> bool {
+        self.targets.iter().all(|(_, _, reachable)| *reachable)
+    }
+
+    fn dead_write(&self, class: u32) -> DeadWrite {
+        if !self.key_effects(class).all(|(key_model, _, class)| key_model.is_dead_write(class)) {
+            return DeadWrite::No;
+        }
+        match self.effects[class as usize].as_slice() {
+            [(key, _)] => DeadWrite::SingleKey(*key as usize),
+            _ => DeadWrite::MultiKey,
+        }
+    }
+
+    fn overwrites(&self, class: u32) -> bool {
+        self.key_effects(class).any(|(key_model, _, class)| key_model.overwrites(class))
+    }
+
+    fn is_masked_by(&self, class: u32, by: u32) -> bool {
+        let is_overwritten = |key: u32| {
+            self.key_effects(by)
+                .any(|(key_model, one, class)| one == key && key_model.overwrites(class))
+        };
+        self.key_effects(class)
+            .all(|(key_model, key, class)| key_model.is_dead_write(class) && is_overwritten(key))
+    }
+
+    fn update_counts(&mut self, class: u32, returned: bool, placed: bool) {
+        for (key, class) in &self.effects[class as usize] {
+            self.key_models[*key as usize].update_counts(*class, returned, placed);
+        }
+    }
+
+    fn is_dead_end(&self, state: StateId) -> bool {
+        let key_states = self.key_states(state);
+        self.key_models
+            .iter()
+            .zip(key_states)
+            .any(|(key_model, state)| key_model.is_dead_end(*state))
+    }
+
+    fn memory_words(&self) -> usize {
+        self.key_states.len() + self.table.len()
+    }
+}

@@ -1,0 +1,144 @@
+//! Splits a history into independently checkable partitions.
+
+use super::Verdict;
+use crate::history::{History, Output};
+use crate::symbol::Symbol;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+/// The operations on one key, or on keys connected by batches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyPartition {
+    pub keys: Vec<Symbol>,
+    /// Indexes into the history, in call order.
+    pub operations: Vec<u32>,
+    pub verdict: Option<Verdict>,
+    /// The linearization found. Includes open operations only where needed, and omits those that
+    /// neither write nor observe.
+    pub order: Vec<u32>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Task {
+    Whole(usize),
+    /// The projection of a multi-key partition onto one key: a necessary condition.
+    Key(usize, Symbol, Vec<u32>),
+}
+
+/// Returns the partitions, smallest first.
+pub(super) fn partitions(history: &History) -> Vec<KeyPartition> {
+    let mut sets = KeyUnionFind::new(history);
+    let mut partitions: Vec<KeyPartition> = Vec::new();
+    // Indexed by root key.
+    let mut partition_of = alloc::vec![usize::MAX; history.symbols.len()];
+    for (operation, at) in history.operations.iter().zip(0..) {
+        let root = sets.root(operation.key);
+        let partition = &mut partition_of[root.0 as usize];
+        if *partition == usize::MAX {
+            *partition = partitions.len();
+            partitions.push(KeyPartition {
+                keys: sets.component(root),
+                operations: Vec::new(),
+                verdict: None,
+                order: Vec::new(),
+            });
+        }
+        partitions[*partition].operations.push(at);
+    }
+    partitions.sort_by(|one, two| {
+        (one.operations.len(), &one.keys).cmp(&(two.operations.len(), &two.keys))
+    });
+    partitions
+}
+
+/// Schedules each partition, preceded by its single-key projections if it has several keys.
+pub(super) fn tasks(history: &History, partitions: &[KeyPartition]) -> VecDeque<Task> {
+    let mut tasks = VecDeque::with_capacity(partitions.len());
+    for (at, partition) in partitions.iter().enumerate() {
+        if partition.keys.len() > 1 {
+            let projections = by_key(history, &partition.operations).into_iter();
+            tasks.extend(projections.map(|(key, operations)| Task::Key(at, key, operations)));
+        }
+        tasks.push_back(Task::Whole(at));
+    }
+    tasks
+}
+
+impl Task {
+    pub(super) fn partition(&self) -> usize {
+        match self {
+            Self::Whole(partition) | Self::Key(partition, ..) => *partition,
+        }
+    }
+
+    /// The keys and operations to search.
+    pub(super) fn scope<'t>(&'t self, partitions: &'t [KeyPartition]) -> (&'t [Symbol], &'t [u32]) {
+        match self {
+            Self::Whole(partition) => {
+                (&partitions[*partition].keys, &partitions[*partition].operations)
+            }
+            Self::Key(_, key, operations) => (core::slice::from_ref(key), operations),
+        }
+    }
+}
+
+/// Groups operations by the keys they access.
+fn by_key(history: &History, operations: &[u32]) -> BTreeMap<Symbol, Vec<u32>> {
+    let mut found: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
+    for at in operations {
+        for access in history.accesses_of(&history.operations[*at as usize]) {
+            let key_ops = found.entry(access.key).or_default();
+            if key_ops.last() != Some(at) {
+                key_ops.push(*at);
+            }
+        }
+    }
+    found
+}
+
+struct KeyUnionFind {
+    parent: BTreeMap<Symbol, Symbol>,
+    /// Each root's other members.
+    members: BTreeMap<Symbol, Vec<Symbol>>,
+}
+
+impl KeyUnionFind {
+    /// Unites the keys of every batch that may have taken effect.
+    fn new(history: &History) -> Self {
+        let mut sets = Self { parent: BTreeMap::new(), members: BTreeMap::new() };
+        let batches = history.operations.iter().filter(|operation| operation.is_batch());
+        for batch in batches.filter(|operation| operation.output != Output::Failed) {
+            for access in history.accesses_of(batch) {
+                let (one, other) = (sets.root(batch.key), sets.root(access.key));
+                if one != other {
+                    sets.parent.insert(one.max(other), one.min(other));
+                }
+            }
+        }
+        let keys: Vec<Symbol> = sets.parent.keys().copied().collect();
+        for key in keys {
+            let root = sets.root(key);
+            sets.members.entry(root).or_default().push(key);
+        }
+        sets
+    }
+
+    /// Finds the smallest key in the set, with path compression.
+    fn root(&mut self, key: Symbol) -> Symbol {
+        let mut root = key;
+        while let Some(parent) = self.parent.get(&root) {
+            root = *parent;
+        }
+        let mut at = key;
+        while at != root {
+            at = self.parent.insert(at, root).unwrap_or(root);
+        }
+        root
+    }
+
+    /// All keys in the set of `root`.
+    fn component(&self, root: Symbol) -> Vec<Symbol> {
+        let members = self.members.get(&root).into_iter().flatten().copied();
+        core::iter::once(root).chain(members).collect()
+    }
+}

@@ -1,0 +1,69 @@
+//! Dispatches between single-key and multi-key searches.
+
+use super::key_history::KeyHistory;
+use super::multi_key::MultiKeyModel;
+use super::search::{Search, SearchOutcome};
+use super::single_key::SingleKeyModel;
+use crate::history::History;
+use crate::symbol::Symbol;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug)]
+pub(super) enum PartitionSearch {
+    SingleKey(Box<Search<SingleKeyModel>>),
+    MultiKey(Box<Search<MultiKeyModel>>),
+}
+
+impl PartitionSearch {
+    /// Starts a search of the history truncated at time `until`.
+    pub(super) fn new(
+        history: &History,
+        keys: &[Symbol],
+        operations: &[u32],
+        until: u32,
+        memory: usize,
+    ) -> Self {
+        match keys {
+            [key] => {
+                let model = SingleKeyModel::new(KeyHistory::new(history, *key, operations, until));
+                Self::SingleKey(Box::new(Search::new(model, history, memory)))
+            }
+            keys => {
+                let model = MultiKeyModel::new(history, keys, operations, until);
+                Self::MultiKey(Box::new(Search::new(model, history, memory)))
+            }
+        }
+    }
+
+    /// Runs for about `work` units. Returns `None` if unfinished.
+    pub(super) fn advance(&mut self, history: &History, work: u64) -> Option<SearchOutcome> {
+        match self {
+            Self::SingleKey(search) => search.advance(history, work),
+            Self::MultiKey(search) => search.advance(history, work),
+        }
+    }
+
+    pub(super) fn work(&self) -> u64 {
+        match self {
+            Self::SingleKey(search) => search.work(),
+            Self::MultiKey(search) => search.work(),
+        }
+    }
+
+    /// Number of configurations visited.
+    pub(super) fn configurations(&self) -> u64 {
+        match self {
+            Self::SingleKey(search) => search.configurations(),
+            Self::MultiKey(search) => search.configurations(),
+        }
+    }
+
+    /// The linearization found, as indexes into the history.
+    pub(super) fn order(&self) -> Vec<u32> {
+        match self {
+            Self::SingleKey(search) => search.order(),
+            Self::MultiKey(search) => search.order(),
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Monitors temporal properties over a finite run.
+
+use shardlab_base::{Duration, Time};
+
+/// Specifies when a predicate must hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TemporalOperator {
+    AtEnd,
+    Always,
+    /// At least once.
+    Sometimes,
+    /// From some point to the end of the run, optionally starting within this duration of the last
+    /// fault.
+    Eventually(Option<Duration>),
+}
+
+/// Tracks one predicate through a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PropertyMonitor {
+    operator: TemporalOperator,
+    holds_now: bool,
+    observed: bool,
+    first_true: Option<(Time, u32)>,
+    first_false: Option<(Time, u32)>,
+    since: (Time, u32),
+    last_fault: Time,
+}
+
+/// A property's verdict and the time at which it was decided.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Decision {
+    pub holds: bool,
+    pub at: Time,
+    /// Sequence number of the deciding event.
+    pub seq: u32,
+}
+
+impl PropertyMonitor {
+    #[must_use]
+    pub fn new(operator: TemporalOperator) -> Self {
+        Self {
+            operator,
+            holds_now: false,
+            observed: false,
+            first_true: None,
+            first_false: None,
+            since: (Time::ZERO, 0),
+            last_fault: Time::ZERO,
+        }
+    }
+
+    #[must_use]
+    pub fn operator(&self) -> TemporalOperator {
+        self.operator
+    }
+
+    pub fn record_fault(&mut self, at: Time) {
+        self.last_fault = at;
+    }
+
+    /// Records the predicate's value after event `seq`.
+    pub fn observe(&mut self, at: Time, seq: u32, holds: bool) {
+        if !self.observed || self.holds_now != holds {
+            self.since = (at, seq);
+        }
+        self.observed = true;
+        self.holds_now = holds;
+        let first = if holds { &mut self.first_true } else { &mut self.first_false };
+        first.get_or_insert((at, seq));
+    }
+
+    #[must_use]
+    pub fn last_fault(&self) -> Time {
+        self.last_fault
+    }
+
+    /// Whether the predicate holds but missed its `Eventually` deadline.
+    #[must_use]
+    pub fn is_late(&self) -> bool {
+        let TemporalOperator::Eventually(Some(limit)) = self.operator else { return false };
+        self.holds_now && self.since.0 > self.last_fault + limit
+    }
+
+    /// The verdict, if already decided. Always `Some` once the run has ended.
+    #[must_use]
+    pub fn decision(&self, ended: Option<(Time, u32)>) -> Option<Decision> {
+        let decided = |holds: bool, (at, seq): (Time, u32)| Some(Decision { holds, at, seq });
+        match self.operator {
+            TemporalOperator::AtEnd => ended.and_then(|end| decided(self.holds_now, end)),
+            TemporalOperator::Always => match self.first_false {
+                Some(event) => decided(false, event),
+                None => ended.and_then(|end| decided(true, end)),
+            },
+            TemporalOperator::Sometimes => match self.first_true {
+                Some(event) => decided(true, event),
+                None => ended.and_then(|end| decided(false, end)),
+            },
+            TemporalOperator::Eventually(_) => {
+                let end = ended?;
+                match self.holds_now {
+                    true if self.is_late() => decided(false, self.since),
+                    true => decided(true, self.since),
+                    false => decided(false, end),
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn evaluate(operator: TemporalOperator, samples: &[(u64, bool)], fault: u64) -> bool {
+        let mut monitor = PropertyMonitor::new(operator);
+        monitor.record_fault(Time(fault));
+        for (at, holds) in samples {
+            monitor.observe(Time(*at), *at as u32, *holds);
+        }
+        monitor.decision(Some((Time(100), 100))).is_some_and(|decision| decision.holds)
+    }
+
+    #[test]
+    fn evaluates_each_temporal_operator() {
+        let dip = [(1, true), (5, false), (9, true)];
+        assert!(!evaluate(TemporalOperator::Always, &dip, 0));
+        assert!(evaluate(TemporalOperator::Always, &[(1, true), (9, true)], 0));
+        assert!(evaluate(TemporalOperator::Sometimes, &[(1, false), (5, true), (9, false)], 0));
+        assert!(!evaluate(TemporalOperator::Sometimes, &[(1, false)], 0));
+        assert!(evaluate(TemporalOperator::Eventually(None), &dip, 0));
+        assert!(!evaluate(TemporalOperator::Eventually(None), &[(1, true), (5, false)], 0));
+        assert!(evaluate(TemporalOperator::Eventually(Some(Duration(5))), &dip, 5));
+        assert!(!evaluate(TemporalOperator::Eventually(Some(Duration(3))), &dip, 5));
+        assert!(evaluate(TemporalOperator::AtEnd, &dip, 0));
+    }
+
+    #[test]
+    fn a_violation_is_decided_before_the_end_and_names_its_event() {
+        let mut monitor = PropertyMonitor::new(TemporalOperator::Always);
+        monitor.observe(Time(3), 3, true);
+        assert_eq!(monitor.decision(None), None);
+        monitor.observe(Time(7), 7, false);
+        monitor.observe(Time(8), 8, true);
+        assert_eq!(monitor.decision(None), Some(Decision { holds: false, at: Time(7), seq: 7 }));
+    }
+}

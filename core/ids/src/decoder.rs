@@ -1,0 +1,287 @@
+//! Guesses an ID's scheme from its text and decodes its fields.
+
+use super::kind::IdScheme;
+use super::layout::{BitField, FieldRole, values};
+use super::{civil, ulid, uuid};
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+/// One possible interpretation of an ID.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DecodedId {
+    /// `None` for UUID versions that we do not generate.
+    pub kind: Option<IdScheme>,
+    pub name: String,
+    pub bits: u32,
+    pub id: u128,
+    /// In Unix milliseconds.
+    pub timestamp: Option<u64>,
+    pub node_id: Option<u64>,
+    /// Whether all fields have plausible values.
+    pub likely: bool,
+    /// Most significant first.
+    pub parts: Vec<DecodedField>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DecodedField {
+    pub name: &'static str,
+    /// In bits from the most significant bit.
+    pub offset: u32,
+    pub bits: u32,
+    pub value: u128,
+    pub description: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum IdDecodeError {
+    Empty,
+    TooLong,
+    /// A ULID that exceeds 128 bits.
+    UlidOverflow,
+    /// An integer that exceeds 64 bits.
+    IntegerOverflow,
+    Unknown,
+}
+
+impl IdDecodeError {
+    #[must_use]
+    pub const fn message(self) -> &'static str {
+        match self {
+            Self::Empty => "There is no id.",
+            Self::TooLong => "An id has at most 45 letters.",
+            Self::UlidOverflow => {
+                "This would be a ULID of more than 128 bits: the largest begins with 7."
+            }
+            Self::IntegerOverflow => "This number has more than 64 bits.",
+            Self::Unknown => {
+                "This is no id that I know: neither a whole number, nor a UUID, nor a ULID."
+            }
+        }
+    }
+}
+
+/// Length of a UUID in URN form.
+const MAX_TEXT_LEN: usize = 45;
+
+/// From Twitter's epoch to the start of 2038.
+const PLAUSIBLE_TIMES: core::ops::Range<u64> = super::snowflake::TWITTER_EPOCH..2_145_916_800_000;
+
+/// Returns every valid interpretation, plausible ones first.
+pub fn decode(text: &str) -> Result<Vec<DecodedId>, IdDecodeError> {
+    let text = text.trim();
+    if text.is_empty() {
+        return Err(IdDecodeError::Empty);
+    }
+    if text.len() > MAX_TEXT_LEN {
+        return Err(IdDecodeError::TooLong);
+    }
+    let mut found = Vec::new();
+    if text.bytes().all(|byte| byte.is_ascii_digit()) && text.len() != 26 && text.len() != 32 {
+        let Ok(number) = text.parse::<u64>() else { return Err(IdDecodeError::IntegerOverflow) };
+        for kind in [
+            IdScheme::Snowflake,
+            IdScheme::Discord,
+            IdScheme::Instagram,
+            IdScheme::Composite,
+            IdScheme::Increment,
+        ] {
+            found.push(decode_as(kind, u128::from(number)));
+        }
+        // Drop schemes whose sign or reserved bits are set.
+        found.retain(|decoded| {
+            decoded.parts.iter().all(|part| part.description != INVALID_FIXED_BITS)
+        });
+    } else if let Some(id) = uuid::parse(text) {
+        found.push(decode_uuid(id));
+        // ULIDs are often stored in UUID columns.
+        let other = decode_as(IdScheme::Ulid, id);
+        if other.likely && !found[0].likely {
+            found.push(other);
+        }
+    } else {
+        match ulid::parse(text) {
+            Ok(id) => found.push(decode_as(IdScheme::Ulid, id)),
+            Err(ulid::UlidParseError::Overflow) => return Err(IdDecodeError::UlidOverflow),
+            Err(ulid::UlidParseError::Malformed) => return Err(IdDecodeError::Unknown),
+        }
+    }
+    let (mut likely, other): (Vec<_>, Vec<_>) =
+        found.into_iter().partition(|decoded| decoded.likely);
+    likely.extend(other);
+    Ok(likely)
+}
+
+/// Description of a fixed field with an unexpected value.
+const INVALID_FIXED_BITS: &str = "not as it must be";
+
+#[must_use]
+pub fn decode_as(kind: IdScheme, id: u128) -> DecodedId {
+    let timestamp = kind.timestamp(id);
+    let parts = decode_fields(kind.fields(), id);
+    let day = 86_400_000;
+    let likely = match kind {
+        // Real counters do not get this large.
+        IdScheme::Increment => id < 1 << 40,
+        // Requires a nonzero shard.
+        IdScheme::Composite => id >= 1 << 46,
+        IdScheme::Uuid4 => true,
+        IdScheme::Uuid7 | IdScheme::Ulid => {
+            timestamp.is_some_and(|at| PLAUSIBLE_TIMES.contains(&at))
+        }
+        IdScheme::Snowflake | IdScheme::Discord | IdScheme::Instagram => {
+            kind.parts(id).time > day && timestamp.is_some_and(|at| PLAUSIBLE_TIMES.contains(&at))
+        }
+    };
+    DecodedId {
+        kind: Some(kind),
+        name: kind.name().to_string(),
+        bits: kind.bits(),
+        id,
+        timestamp,
+        node_id: kind.node_id(id),
+        likely: likely && parts.iter().all(|part| part.description != INVALID_FIXED_BITS),
+        parts,
+    }
+}
+
+fn decode_uuid(id: u128) -> DecodedId {
+    let (version, variant) = ((id >> 76) as u8 & 15, (id >> 62) as u8 & 3);
+    match (version, variant) {
+        (4, 2) => decode_as(IdScheme::Uuid4, id),
+        (7, 2) => decode_as(IdScheme::Uuid7, id),
+        _ => {
+            let name = match (id, version, variant) {
+                (0, ..) => String::from("the nil uuid"),
+                (u128::MAX, ..) => String::from("the max uuid"),
+                (_, 1..=8, 2) => format!("uuidv{version}"),
+                _ => String::from("128 bits"),
+            };
+            let likely = id == 0 || id == u128::MAX || matches!((version, variant), (1..=8, 2));
+            let timestamp = match (version, variant) {
+                (1 | 6, 2) => gregorian_timestamp(id, version),
+                _ => None,
+            };
+            let parts = decode_fields(uuid::GENERIC_FIELDS, id);
+            DecodedId { kind: None, name, bits: 128, id, timestamp, node_id: None, likely, parts }
+        }
+    }
+}
+
+/// Converts a UUIDv1 or v6 timestamp (100 ns ticks since 1582) to Unix milliseconds.
+fn gregorian_timestamp(id: u128, version: u8) -> Option<u64> {
+    let (high, middle, low) =
+        ((id >> 96) as u64, (id >> 80) as u64 & 0xffff, (id >> 64) as u64 & 0xfff);
+    let ticks = match version {
+        1 => low << 48 | middle << 32 | high,
+        _ => high << 28 | middle << 12 | low,
+    };
+    Some(ticks.checked_sub(0x01b2_1dd2_1381_4000)? / 10_000)
+}
+
+fn decode_fields(fields: &[BitField], id: u128) -> Vec<DecodedField> {
+    let mut offset = 0;
+    values(fields, id)
+        .map(|(field, value)| {
+            let part = DecodedField {
+                name: field.name,
+                offset,
+                bits: field.bits,
+                value,
+                description: describe_field(field, value),
+            };
+            offset += field.bits;
+            part
+        })
+        .collect()
+}
+
+fn describe_field(field: BitField, value: u128) -> String {
+    match field.role {
+        FieldRole::Fixed(bits) if u128::from(bits) != value => String::from(INVALID_FIXED_BITS),
+        FieldRole::Fixed(_) => String::from("always so"),
+        FieldRole::Time(epoch) => civil::format_timestamp(epoch.saturating_add(value as u64)),
+        FieldRole::Node | FieldRole::Sequence | FieldRole::TypeTag => format!("number {value}"),
+        FieldRole::Random => format!("{value:0width$x}", width = field.bits.div_ceil(4) as usize),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn first(text: &str) -> DecodedId {
+        decode(text).unwrap().swap_remove(0)
+    }
+
+    #[test]
+    fn decodes_tweet_id() {
+        let tweet = first("1541815603606036480");
+        assert_eq!((tweet.kind, tweet.node_id), (Some(IdScheme::Snowflake), Some(378)));
+        let fields: Vec<_> = tweet
+            .parts
+            .iter()
+            .map(|p| (p.name, p.offset, p.bits, p.value, &*p.description))
+            .collect();
+        assert_eq!(
+            fields,
+            [
+                ("sign", 0, 1, 0, "always so"),
+                ("time", 1, 41, 367_597_485_448, "2022-06-28T16:07:40.105Z"),
+                ("datacenter", 42, 5, 11, "number 11"),
+                ("worker", 47, 5, 26, "number 26"),
+                ("sequence", 52, 12, 0, "number 0"),
+            ]
+        );
+    }
+
+    #[test]
+    fn recognizes_every_scheme() {
+        let kinds = |text: &str| -> Vec<_> {
+            decode(text).unwrap().iter().filter_map(|decoded| decoded.kind).collect()
+        };
+        assert_eq!(kinds("017f22e2-79b0-7cc3-98c4-dc0c0c07398f"), [IdScheme::Uuid7]);
+        assert_eq!(kinds("919108f752d143209bacf847db4148a8"), [IdScheme::Uuid4]);
+        assert_eq!(kinds("01ARZ3NDEKTSV4RRFFQ69G5FAV"), [IdScheme::Ulid]);
+        assert_eq!(kinds("42")[0], IdScheme::Increment);
+        assert_eq!(kinds("241294492511762325").len(), 5);
+        assert!(kinds("11637205501278089").contains(&IdScheme::Instagram));
+        assert!(kinds("175928847299117063")[..2].contains(&IdScheme::Discord));
+        // With the top bit set, only schemes that use all 64 bits remain.
+        assert_eq!(
+            kinds("18446744073709551615"),
+            [IdScheme::Discord, IdScheme::Instagram, IdScheme::Increment]
+        );
+        // A ULID formatted as a UUID.
+        assert!(kinds("01563e3a-b5d3-d676-4c61-efb99302bd5b").contains(&IdScheme::Ulid));
+    }
+
+    #[test]
+    fn decodes_uuid_v1_and_v6_timestamps() {
+        let one = first("c232ab00-9414-11ec-b3c8-9f6bdeced846");
+        assert_eq!((one.name.as_str(), one.timestamp), ("uuidv1", Some(1_645_557_742_000)));
+        let six = first("1ec9414c-232a-6b00-b3c8-9f6bdeced846");
+        assert_eq!((six.name.as_str(), six.timestamp), ("uuidv6", Some(1_645_557_742_000)));
+        assert_eq!(first("00000000-0000-0000-0000-000000000000").name, "the nil uuid");
+    }
+
+    #[test]
+    fn rejects_malformed_ids() {
+        for (text, error) in [
+            ("", IdDecodeError::Empty),
+            (" \n", IdDecodeError::Empty),
+            ("8ZZZZZZZZZZZZZZZZZZZZZZZZZ", IdDecodeError::UlidOverflow),
+            ("18446744073709551616", IdDecodeError::IntegerOverflow),
+            ("-1", IdDecodeError::Unknown),
+            ("1.5", IdDecodeError::Unknown),
+            ("Grüße", IdDecodeError::Unknown),
+            ("\u{0}", IdDecodeError::Unknown),
+        ] {
+            assert_eq!(decode(text), Err(error), "{text}");
+            assert!(error.message().ends_with('.'));
+        }
+        assert_eq!(decode(&"9".repeat(1_000_000)), Err(IdDecodeError::TooLong));
+        assert_eq!(decode(&"é".repeat(500_000)), Err(IdDecodeError::TooLong));
+    }
+}

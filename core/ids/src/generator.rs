@@ -1,0 +1,294 @@
+//! Per-node ID generation.
+
+use super::kind::IdScheme;
+use super::layout::{FieldRole, IdComponents, low_bits, pack, width};
+use shardlab_base::Rng;
+use shardlab_base::hash::tagged;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(u8)]
+pub enum ClockRegressionPolicy {
+    /// Fail until the clock catches up.
+    Refuse = 0,
+    /// Wait until the clock catches up.
+    Wait = 1,
+    /// Use the clock anyway, risking duplicates.
+    Trust = 2,
+}
+
+impl ClockRegressionPolicy {
+    /// Each policy with its scenario keyword and description.
+    pub const ALL: [(Self, &'static str, &'static str); 3] = [
+        (Self::Refuse, "refuse", "no id while a clock shows less than it did"),
+        (Self::Wait, "wait", "ids wait until a clock that went back has caught up"),
+        (Self::Trust, "trust", "a clock that went back is believed"),
+    ];
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GenerateError {
+    /// The clock moved back by this many milliseconds.
+    ClockRegression(u64),
+    /// Retry at this time, in Unix milliseconds.
+    Wait(u64),
+    /// The counter, or this millisecond's random component, is exhausted.
+    Full,
+    /// The time is out of range for the scheme.
+    Time,
+    /// The node number is out of range for the scheme.
+    Node,
+}
+
+tagged!(GenerateError {
+    0 ClockRegression(a),
+    1 Wait(a),
+    2 Full,
+    3 Time,
+    4 Node,
+});
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IdGenerator {
+    kind: IdScheme,
+    node: u64,
+    regression_policy: ClockRegressionPolicy,
+    /// Timestamp of the last ID, in milliseconds since the scheme's epoch.
+    last_time: Option<u64>,
+    /// The sequence counter. Snowflake schemes reset it every millisecond.
+    count: u64,
+    /// `count` at the start of the millisecond, to detect wraparound.
+    first_count: u64,
+    random: u128,
+}
+
+impl IdGenerator {
+    #[must_use]
+    pub const fn new(kind: IdScheme, node: u64, regression_policy: ClockRegressionPolicy) -> Self {
+        Self { kind, node, regression_policy, last_time: None, count: 0, first_count: 0, random: 0 }
+    }
+
+    /// Restores the counter of a counter-based scheme. Time-based schemes are unaffected.
+    #[must_use]
+    pub const fn with_issued(mut self, issued: u64) -> Self {
+        if matches!(self.kind, IdScheme::Increment | IdScheme::Composite) {
+            self.count = issued;
+        }
+        self
+    }
+
+    /// A generator whose last ID was `id`.
+    #[must_use]
+    pub fn resume_after(kind: IdScheme, id: u128) -> Self {
+        let parts = kind.parts(id);
+        let mut generator = Self::new(kind, parts.node, ClockRegressionPolicy::Refuse);
+        generator.last_time = Some(parts.time);
+        generator.count = parts.sequence;
+        generator.first_count = if kind == IdScheme::Instagram { parts.sequence } else { 0 };
+        generator.random = parts.random;
+        generator
+    }
+
+    #[must_use]
+    pub const fn kind(&self) -> IdScheme {
+        self.kind
+    }
+
+    /// `now` is the local clock, in Unix milliseconds.
+    pub fn generate(&mut self, now: u64, rng: &mut Rng) -> Result<u128, GenerateError> {
+        let fields = self.kind.fields();
+        let nodes = self.kind.max_nodes();
+        if nodes > 0 && self.node >= nodes {
+            return Err(GenerateError::Node);
+        }
+        let mut parts = IdComponents { node: self.node, ..IdComponents::default() };
+        match self.kind {
+            IdScheme::Increment | IdScheme::Composite => {
+                let bits = width(fields, |role| role == FieldRole::Sequence);
+                let next = self.count.checked_add(1).ok_or(GenerateError::Full)?;
+                if low_bits(u128::from(next), bits) != u128::from(next) {
+                    return Err(GenerateError::Full);
+                }
+                self.count = next;
+                parts.sequence = next;
+            }
+            IdScheme::Uuid4 => parts.random = random_u128(rng),
+            IdScheme::Uuid7 | IdScheme::Ulid => {
+                let time = self.since_epoch(now)?;
+                let bits = width(fields, |role| role == FieldRole::Random);
+                // If the clock stalls or regresses, keep the timestamp and increment the random
+                // bits.
+                parts.time = self.last_time.map_or(time, |last| last.max(time));
+                parts.random = if self.last_time.is_none_or(|last| time > last) {
+                    low_bits(random_u128(rng), bits)
+                } else if self.random == low_bits(u128::MAX, bits) {
+                    return Err(GenerateError::Full);
+                } else {
+                    self.random + 1
+                };
+                self.random = parts.random;
+                self.last_time = Some(parts.time);
+            }
+            IdScheme::Snowflake | IdScheme::Discord | IdScheme::Instagram => {
+                parts.time = self.since_epoch(now)?;
+                parts.sequence = self.next_sequence(parts.time)?;
+                self.last_time = Some(parts.time);
+            }
+        }
+        Ok(pack(fields, parts))
+    }
+
+    /// Fails if the result does not fit the timestamp field.
+    fn since_epoch(&self, now: u64) -> Result<u64, GenerateError> {
+        let bits = width(self.kind.fields(), |role| matches!(role, FieldRole::Time(_)));
+        let time = now.checked_sub(self.kind.epoch().unwrap_or(0)).ok_or(GenerateError::Time)?;
+        if time >> bits == 0 { Ok(time) } else { Err(GenerateError::Time) }
+    }
+
+    fn next_sequence(&mut self, time: u64) -> Result<u64, GenerateError> {
+        let bits = width(self.kind.fields(), |role| role == FieldRole::Sequence);
+        let epoch = self.kind.epoch().unwrap_or(0);
+        // Instagram uses a database sequence, which never resets.
+        let is_continuous = self.kind == IdScheme::Instagram;
+        match self.last_time {
+            Some(last) if time < last && self.regression_policy != ClockRegressionPolicy::Trust => {
+                return Err(match self.regression_policy {
+                    ClockRegressionPolicy::Refuse => GenerateError::ClockRegression(last - time),
+                    ClockRegressionPolicy::Wait | ClockRegressionPolicy::Trust => {
+                        GenerateError::Wait(epoch + last)
+                    }
+                });
+            }
+            Some(last) if time == last => {
+                let next = self.count.wrapping_add(1);
+                if next.wrapping_sub(self.first_count) >> bits != 0 {
+                    return Err(GenerateError::Wait(epoch + time + 1));
+                }
+                self.count = next;
+            }
+            Some(_) | None => {
+                self.count = if is_continuous { self.count.wrapping_add(1) } else { 0 };
+                self.first_count = self.count;
+            }
+        }
+        Ok(low_bits(u128::from(self.count), bits) as u64)
+    }
+}
+
+fn random_u128(rng: &mut Rng) -> u128 {
+    u128::from(rng.next_u64()) << 64 | u128::from(rng.next_u64())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::vec::Vec;
+
+    const NOW: u64 = 1_700_000_000_000;
+
+    fn rng() -> Rng {
+        Rng::derive(1, 1)
+    }
+
+    #[test]
+    fn a_machine_makes_4096_snowflakes_a_millisecond_and_then_waits() {
+        let mut generator = IdGenerator::new(IdScheme::Snowflake, 5, ClockRegressionPolicy::Refuse);
+        let mut rng = rng();
+        let ids: Vec<u128> =
+            (0..4_096).map_while(|_| generator.generate(NOW, &mut rng).ok()).collect();
+        assert_eq!(ids.len(), 4_096);
+        assert!(ids.windows(2).all(|pair| pair[1] == pair[0] + 1));
+        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::Wait(NOW + 1)));
+        let next = generator.generate(NOW + 1, &mut rng).unwrap();
+        assert_eq!(IdScheme::Snowflake.parts(next).sequence, 0);
+        assert_eq!(IdScheme::Snowflake.node_id(next), Some(5));
+        assert_eq!(IdScheme::Snowflake.timestamp(next), Some(NOW + 1));
+    }
+
+    #[test]
+    fn instagram_sequence_wraps_at_1024_per_millisecond() {
+        let mut generator =
+            IdGenerator::new(IdScheme::Instagram, 1_341, ClockRegressionPolicy::Refuse);
+        let mut rng = rng();
+        generator.generate(NOW - 1, &mut rng).unwrap();
+        let mut ids: Vec<u128> =
+            (0..1_024).map_while(|_| generator.generate(NOW, &mut rng).ok()).collect();
+        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::Wait(NOW + 1)));
+        ids.sort_unstable();
+        ids.dedup();
+        assert_eq!(ids.len(), 1_024);
+    }
+
+    #[test]
+    fn clock_regression_follows_policy() {
+        let generate = |regression_policy| {
+            let mut generator = IdGenerator::new(IdScheme::Snowflake, 1, regression_policy);
+            let mut rng = rng();
+            let first = generator.generate(NOW, &mut rng);
+            generator.generate(NOW + 7, &mut rng).unwrap();
+            (first, generator.generate(NOW, &mut rng))
+        };
+        assert_eq!(
+            generate(ClockRegressionPolicy::Refuse).1,
+            Err(GenerateError::ClockRegression(7))
+        );
+        assert_eq!(generate(ClockRegressionPolicy::Wait).1, Err(GenerateError::Wait(NOW + 7)));
+        let (first, again) = generate(ClockRegressionPolicy::Trust);
+        assert_eq!(first, again, "the same id twice");
+    }
+
+    #[test]
+    fn uuid7_and_ulid_are_monotonic_despite_clock_regression() {
+        for kind in [IdScheme::Uuid7, IdScheme::Ulid] {
+            let mut generator = IdGenerator::new(kind, 0, ClockRegressionPolicy::Refuse);
+            let mut rng = rng();
+            let mut last = 0;
+            for now in [NOW, NOW, NOW + 3, NOW - 900, NOW + 3, NOW + 4] {
+                let id = generator.generate(now, &mut rng).unwrap();
+                assert!(id > last);
+                last = id;
+            }
+            assert_eq!(kind.timestamp(last), Some(NOW + 4));
+        }
+    }
+
+    #[test]
+    fn ulid_overflow_is_an_error() {
+        let mut generator = IdGenerator::new(IdScheme::Ulid, 0, ClockRegressionPolicy::Refuse);
+        generator.last_time = Some(NOW);
+        generator.random = (1 << 80) - 2;
+        let mut rng = rng();
+        let last = generator.generate(NOW, &mut rng).unwrap();
+        assert_eq!(last as u16, u16::MAX);
+        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::Full));
+        assert!(generator.generate(NOW + 1, &mut rng).is_ok());
+    }
+
+    #[test]
+    fn out_of_range_components_are_errors() {
+        let mut rng = rng();
+        let mut generate = |kind, node, now| {
+            IdGenerator::new(kind, node, ClockRegressionPolicy::Trust).generate(now, &mut rng)
+        };
+        for kind in [
+            IdScheme::Snowflake,
+            IdScheme::Discord,
+            IdScheme::Instagram,
+            IdScheme::Ulid,
+            IdScheme::Uuid7,
+        ] {
+            assert_eq!(generate(kind, 0, u64::MAX), Err(GenerateError::Time));
+        }
+        assert_eq!(generate(IdScheme::Snowflake, 0, 0), Err(GenerateError::Time));
+        assert_eq!(generate(IdScheme::Snowflake, 1_024, NOW), Err(GenerateError::Node));
+        assert_eq!(generate(IdScheme::Composite, 65_536, NOW), Err(GenerateError::Node));
+        for kind in [IdScheme::Increment, IdScheme::Uuid4, IdScheme::Composite] {
+            assert!(generate(kind, 9, u64::MAX).is_ok());
+        }
+        let mut generator = IdGenerator::new(IdScheme::Composite, 0, ClockRegressionPolicy::Trust);
+        generator.count = (1 << 36) - 1;
+        assert_eq!(generator.generate(0, &mut rng), Err(GenerateError::Full));
+        let mut generator = IdGenerator::new(IdScheme::Increment, 0, ClockRegressionPolicy::Trust);
+        generator.count = u64::MAX;
+        assert_eq!(generator.generate(0, &mut rng), Err(GenerateError::Full));
+    }
+}

@@ -1,0 +1,152 @@
+//! Commit, optimistic validation and rollback.
+
+use super::bug::Bug;
+use super::engine::Engine;
+use super::level::WritePolicy;
+use super::lock_table::LockTarget;
+use super::row::{Row, RowId, Version};
+use super::transaction::TxnState;
+use super::{AccessKind, Key, StatementOutput, StatementStatus, TransactionId, TxnError};
+use alloc::collections::BTreeSet;
+
+impl Engine {
+    /// Commits and releases locks. A failed transaction is rolled back instead.
+    pub fn commit(&mut self, id: TransactionId) -> StatementStatus {
+        match self.transactions.get_mut(id.index()) {
+            Some(it) if !it.ended && it.running.is_none() => it.ended = true,
+            Some(_) | None => return StatementStatus::Failed(TxnError::Busy),
+        }
+        if self.transactions[id.index()].has_failed {
+            self.roll_back(id);
+        }
+        if !self.is_active(id) {
+            let pending_failure = self.transactions[id.index()].pending_failure.take();
+            return pending_failure.map_or(
+                StatementStatus::Done(StatementOutput::Ended(false)),
+                StatementStatus::Failed,
+            );
+        }
+        if self.is_ssi_tracked(id) && !self.ssi.may_commit(id, &self.transactions) {
+            self.explain_dependency(id);
+            self.roll_back(id);
+            return StatementStatus::Failed(TxnError::SerializationFailure);
+        }
+        if self.rules(id).write_policy == WritePolicy::TimestampOrdered
+            && self.rules(id).validates_reads
+        {
+            return self.commit_ordered(id);
+        }
+        if self.rules(id).write_policy == WritePolicy::Optimistic {
+            if let Some((other, key)) = self.validation_conflict(id) {
+                self.explain_validation_failure(id, other, key);
+                self.roll_back(id);
+                return StatementStatus::Failed(TxnError::ConcurrentUpdate(other));
+            }
+            if let Some((other, key)) = self.lock_conflict(id) {
+                self.explain_validation_failure(id, other, key);
+                self.roll_back(id);
+                return StatementStatus::Failed(TxnError::Locked(other));
+            }
+            self.publish_writes(id);
+        }
+        // Prune first: the caller may still ask for this transaction's write set.
+        self.maybe_prune_transactions();
+        self.last_commit_ts += 1;
+        self.transactions[id.index()].state = TxnState::Committed(self.last_commit_ts);
+        self.release_locks(id);
+        if self.bugs.has(Bug::EarlyGc) {
+            self.prune_versions(self.last_commit_ts);
+        }
+        StatementStatus::Done(StatementOutput::Ended(true))
+    }
+
+    /// Finds a write committed after the snapshot that overlaps the read set or, if the level does
+    /// not validate reads, the rows written or read for update. Read-only transactions serialize at
+    /// their snapshot and always pass.
+    pub(super) fn validation_conflict(&self, id: TransactionId) -> Option<(TransactionId, Key)> {
+        let txn = &self.transactions[id.index()];
+        let snapshot = txn.snapshot.filter(|_| txn.wrote)?;
+        let (validates_reads, is_blind) =
+            (self.rules(id).validates_reads, self.bugs.has(Bug::BlindDeletes));
+        let is_own = |row: &Row| row.versions.iter().any(|version| version.writer == id);
+        let needs_validation = |(key, _): &RowId, row: &Row| {
+            txn.reads.iter().any(|filter| filter.covers_key(*key))
+                || !validates_reads && is_own(row)
+        };
+        let is_after_snapshot = |it: &&Version| {
+            (!is_blind || it.value.is_some())
+                && matches!(self.state(it.writer), TxnState::Committed(commit_ts) if commit_ts > snapshot)
+        };
+        let mut rows = self.rows.iter().filter(|(row_id, row)| needs_validation(row_id, row));
+        rows.find_map(|((key, _), row)| {
+            Some((row.versions.iter().find(is_after_snapshot)?.writer, *key))
+        })
+    }
+
+    /// A pessimistic transaction that has locked a row which an optimistic one wants to commit.
+    fn lock_conflict(&self, id: TransactionId) -> Option<(TransactionId, Key)> {
+        let mut touched = self.transactions[id.index()].touched.iter();
+        touched
+            .find_map(|(key, _)| Some((self.locks.write_blocker(id, LockTarget::Row(*key))?, *key)))
+    }
+
+    /// Moves an optimistic transaction's private versions to the end of their version chains.
+    pub(super) fn publish_writes(&mut self, id: TransactionId) {
+        // Sort and deduplicate.
+        let touched: BTreeSet<RowId> =
+            self.transactions[id.index()].touched.iter().copied().collect();
+        for row_id in touched {
+            let Some(position) = self.rows.position(&row_id) else { continue };
+            let own_version =
+                self.rows.row_at(position).versions.iter().rfind(|version| version.writer == id);
+            let Some(last) = own_version.copied() else { continue };
+            self.last_version_id += 1;
+            let version = Version { id: self.last_version_id, ..last };
+            self.rows.update_at(position, |row| {
+                row.versions.retain(|version| version.writer != id);
+                row.versions.push(version);
+            });
+            self.access_log
+                .record(id, AccessKind::Write(row_id.0, self.last_version_id, last.value));
+        }
+    }
+
+    pub fn abort(&mut self, id: TransactionId) {
+        if let Some(transaction) = self.transactions.get_mut(id.index()) {
+            transaction.ended = true;
+            self.roll_back(id);
+        }
+    }
+
+    /// Discards the transaction's versions and releases its locks.
+    pub(super) fn roll_back(&mut self, id: TransactionId) {
+        let transaction = &mut self.transactions[id.index()];
+        if transaction.state != TxnState::Active {
+            return;
+        }
+        transaction.state = TxnState::Aborted;
+        transaction.running = None;
+        self.wait_queue.retain(|waiting| *waiting != id);
+        for row_id in self.transactions[id.index()].touched.clone() {
+            let is_empty = self.rows.update(&row_id, |row| {
+                row.versions.retain(|version| version.writer != id);
+                row.versions.is_empty()
+            });
+            if is_empty == Some(true) {
+                self.rows.remove(&row_id);
+            }
+        }
+        self.release_locks(id);
+    }
+
+    pub(super) fn release_locks(&mut self, id: TransactionId) {
+        self.locks.release_all(id);
+        if !self.transactions[id.index()].has_row_locks {
+            return;
+        }
+        for row_id in self.transactions[id.index()].touched.clone() {
+            self.rows
+                .update(&row_id, |row| row.locked_by = row.locked_by.filter(|(by, _)| *by != id));
+        }
+    }
+}

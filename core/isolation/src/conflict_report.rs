@@ -1,0 +1,210 @@
+//! Conflict reports: the row and the two statements that caused an abort.
+
+use super::engine::Engine;
+use super::statement::read_filter;
+use super::transaction::TxnState;
+use super::{Filter, Key, Statement, TransactionId, Value};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConflictReport {
+    pub key: Key,
+    /// The aborted transaction's statement.
+    pub statement: Statement,
+    pub other: TransactionId,
+    pub other_statement: Statement,
+    /// For a deadlock, the wait-for cycle starting at the victim: each transaction with the key it
+    /// waits on.
+    pub cycle: Vec<(TransactionId, Key)>,
+}
+
+/// A statement and its writes, each with the old and new value.
+#[derive(Clone, Debug)]
+struct JournalEntry {
+    statement: Statement,
+    writes: Vec<(Key, [Option<Value>; 2])>,
+}
+
+/// Statements of retained transactions, and the reports not yet taken.
+#[derive(Clone, Debug, Default)]
+pub(super) struct StatementJournal {
+    entries: BTreeMap<TransactionId, Vec<JournalEntry>>,
+    reports: Vec<(TransactionId, ConflictReport)>,
+}
+
+impl StatementJournal {
+    pub(super) fn record_statement(&mut self, txn: TransactionId, statement: Statement) {
+        self.entries.entry(txn).or_default().push(JournalEntry { statement, writes: Vec::new() });
+    }
+
+    pub(super) fn record_write(
+        &mut self,
+        txn: TransactionId,
+        key: Key,
+        values: [Option<Value>; 2],
+    ) {
+        if let Some(entry) = self.entries.entry(txn).or_default().last_mut() {
+            entry.writes.push((key, values));
+        }
+    }
+
+    pub(super) fn prune(&mut self, first: TransactionId) {
+        self.entries.extract_if(..first, |_, _| true).for_each(drop);
+        self.reports.retain(|(id, _)| *id >= first);
+    }
+
+    fn entries_of(&self, id: TransactionId) -> impl DoubleEndedIterator<Item = &JournalEntry> {
+        self.entries.get(&id).into_iter().flatten()
+    }
+
+    fn current(&self, id: TransactionId) -> Option<Statement> {
+        self.entries_of(id).next_back().map(|entry| entry.statement)
+    }
+
+    /// The statement most relevant to `key`. In order of preference it wrote, locked, read or
+    /// gap-locked the row.
+    fn conflicting_statement(&self, id: TransactionId, key: Key) -> Option<Statement> {
+        let strength = |entry: &&JournalEntry| {
+            let covers_key =
+                read_filter(entry.statement).is_some_and(|filter| filter.covers_key(key));
+            let locks = !matches!(entry.statement, Statement::Read(_));
+            (entry.writes.iter().any(|(row, _)| *row == key), covers_key, locks)
+        };
+        self.entries_of(id).max_by_key(strength).map(|entry| entry.statement)
+    }
+
+    /// Finds a key that `reader` read and `writer` wrote, with both statements.
+    fn rw_dependency(
+        &self,
+        reader: TransactionId,
+        writer: TransactionId,
+    ) -> Option<(Key, Statement, Statement)> {
+        self.entries_of(writer).find_map(|write| {
+            write.writes.iter().find_map(|(key, values)| {
+                let matches =
+                    |filter: Filter| values.iter().flatten().any(|it| filter.matches(*key, *it));
+                let read = self
+                    .entries_of(reader)
+                    .find(|entry| read_filter(entry.statement).is_some_and(matches))?;
+                Some((*key, read.statement, write.statement))
+            })
+        })
+    }
+
+    fn add_report(
+        &mut self,
+        id: TransactionId,
+        other: TransactionId,
+        key: Key,
+        statements: [Option<Statement>; 2],
+    ) {
+        if let [Some(statement), Some(other_statement)] = statements {
+            self.reports.push((
+                id,
+                ConflictReport { key, statement, other, other_statement, cycle: Vec::new() },
+            ));
+        }
+    }
+}
+
+impl Engine {
+    /// Starts recording statements and accesses for `take_conflict_report`.
+    pub fn enable_conflict_reports(&mut self) {
+        self.enable_access_log();
+        self.journal.get_or_insert_default();
+    }
+
+    /// Takes the report for the transaction's most recent failure.
+    pub fn take_conflict_report(&mut self, id: TransactionId) -> Option<ConflictReport> {
+        let reports = &mut self.journal.as_mut()?.reports;
+        let (_, report) = reports.iter().rfind(|(txn, _)| *txn == id).cloned()?;
+        reports.retain(|(txn, _)| *txn != id);
+        Some(report)
+    }
+
+    /// Reports that the current statement reached a row that `other` locked or changed.
+    pub(super) fn explain_conflict(&mut self, id: TransactionId, other: TransactionId) {
+        let Some(journal) = &mut self.journal else { return };
+        let key = self.transactions[id.index()].current_key;
+        journal.add_report(
+            id,
+            other,
+            key,
+            [journal.current(id), journal.conflicting_statement(other, key)],
+        );
+    }
+
+    /// Reports the shortest wait-for cycle from `id` through one of `others`.
+    pub(super) fn explain_deadlock(&mut self, id: TransactionId, others: &[TransactionId]) {
+        if self.journal.is_none() {
+            return;
+        }
+        let mut paths: Vec<Vec<TransactionId>> =
+            others.iter().map(|it| Vec::from([id, *it])).collect();
+        let mut at = 0;
+        let path = loop {
+            let Some(path) = paths.get(at).cloned() else { return };
+            let last = path[path.len() - 1];
+            let mut next = self.locks.waits_for(last);
+            if let Some(running) = &self.transactions[last.index()].running
+                && !self.takes_locks(last, running.statement)
+            {
+                next.extend(running.waits_for);
+            }
+            if next.contains(&id) {
+                break path;
+            }
+            next.retain(|other| paths.iter().all(|known| !known.contains(other)));
+            paths.extend(next.iter().map(|other| [&path[..], &[*other]].concat()));
+            at += 1;
+        };
+        self.explain_conflict(id, path[1]);
+        if let Some((_, report)) = self.journal.as_mut().and_then(|it| it.reports.last_mut()) {
+            report.cycle =
+                path.iter().map(|it| (*it, self.transactions[it.index()].current_key)).collect();
+        }
+    }
+
+    /// Reports that `older` needed a row locked by `id`.
+    pub(super) fn explain_wound(&mut self, id: TransactionId, older: TransactionId) {
+        let Some(journal) = &mut self.journal else { return };
+        let key = self.transactions[older.index()].current_key;
+        journal.add_report(
+            id,
+            older,
+            key,
+            [journal.conflicting_statement(id, key), journal.current(older)],
+        );
+    }
+
+    pub(super) fn explain_validation_failure(
+        &mut self,
+        id: TransactionId,
+        other: TransactionId,
+        key: Key,
+    ) {
+        let Some(journal) = &mut self.journal else { return };
+        journal.add_report(
+            id,
+            other,
+            key,
+            [journal.conflicting_statement(id, key), journal.conflicting_statement(other, key)],
+        );
+    }
+
+    /// An SSI victim has an rw-antidependency on a committed writer. Reports the earliest such
+    /// writer.
+    pub(super) fn explain_dependency(&mut self, id: TransactionId) {
+        let Some(journal) = &mut self.journal else { return };
+        let committed = |other: &TransactionId| match self.transactions[other.index()].state {
+            TxnState::Committed(at) => Some((at, *other)),
+            TxnState::Active | TxnState::Aborted => None,
+        };
+        if let Some((_, other)) = self.ssi.writers(id).iter().filter_map(committed).min()
+            && let Some((key, read, write)) = journal.rw_dependency(id, other)
+        {
+            journal.add_report(id, other, key, [Some(read), Some(write)]);
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Fast path for uncontended point reads and updates: one lookup, latest version only.
+//!
+//! Everything else, and every statement while the access log is enabled, takes the general path. A
+//! differential test compares the two.
+
+use super::bug::Bugs;
+use super::engine::Engine;
+use super::row::{RowId, Version};
+use super::row_store::{LatestVersion, RowPosition};
+use super::transaction::TxnState;
+use super::{
+    Filter, IsolationLevel, Statement, StatementOutput, StatementStatus, TransactionId, TxnError,
+    Value,
+};
+use smallvec::SmallVec;
+
+const WRITE_SET_CAPACITY: usize = 16;
+
+impl Engine {
+    /// Returns `None` if the statement needs the general path.
+    #[inline]
+    pub(super) fn try_fast_path(
+        &mut self,
+        id: TransactionId,
+        statement: Statement,
+    ) -> Option<StatementStatus> {
+        let (key, change) = match statement {
+            Statement::Read(Filter::Key(key)) => (key, None),
+            Statement::Update(Filter::Key(key), change) => (key, Some(change)),
+            _ => return None,
+        };
+        if self.has_reinserted_keys || self.access_log.is_enabled() || self.bugs != Bugs::default()
+        {
+            return None;
+        }
+        let txn = self.transactions.get_mut(id.index())?;
+        let is_ready = txn.state == TxnState::Active && txn.running.is_none() && !txn.has_failed;
+        if !is_ready || txn.read_only.is_some() {
+            return None;
+        }
+        txn.snapshot = match txn.level {
+            IsolationLevel::ReadCommitted => Some(self.last_commit_ts),
+            IsolationLevel::RepeatableRead | IsolationLevel::Serializable => {
+                txn.snapshot.or(Some(self.last_commit_ts))
+            }
+            _ => return None,
+        };
+        let tracked = txn.level == IsolationLevel::Serializable;
+        // An update's write lock subsumes its read, unless a savepoint rollback could release the
+        // lock.
+        let tracks_read = tracked && (change.is_none() || !txn.savepoints.is_empty());
+        let position = self.rows.position_of_key(key)?;
+        let newest = self.rows.latest(position);
+        let value = newest.value().filter(|_| self.is_latest_visible(id, newest))?;
+        if change.is_some() && newest.is_locked {
+            return None;
+        }
+        // The latest version is visible, so there are no invisible writers.
+        if tracks_read && !self.ssi.on_read(id, Filter::Key(key), &[], &self.transactions) {
+            return Some(self.fail(id, TxnError::SerializationFailure));
+        }
+        let Some(change) = change else {
+            return Some(StatementStatus::Done(StatementOutput::Rows(SmallVec::from_buf([(
+                key, value,
+            )]))));
+        };
+        let new = change.apply(value);
+        self.update_row(id, (key, 0), position, new);
+        if tracked && !self.ssi.on_write(id, key, (Some(value), Some(new)), &self.transactions) {
+            return Some(self.fail(id, TxnError::SerializationFailure));
+        }
+        Some(StatementStatus::Done(StatementOutput::Changed(1)))
+    }
+
+    #[inline]
+    fn is_latest_visible(&self, id: TransactionId, newest: LatestVersion) -> bool {
+        self.transactions.is_frozen(newest.writer)
+            || newest.writer == id
+            || match self.state(newest.writer) {
+                TxnState::Committed(commit_ts) => {
+                    Some(commit_ts) <= self.transactions[id.index()].snapshot
+                }
+                TxnState::Active | TxnState::Aborted => false,
+            }
+    }
+
+    fn update_row(&mut self, id: TransactionId, row_id: RowId, position: RowPosition, new: Value) {
+        self.last_version_id += 1;
+        let version = Version { value: Some(new), writer: id, id: self.last_version_id };
+        let count = self.rows.update_at(position, |row| {
+            // Versions older than a frozen one are dead.
+            let frozen = row.versions.iter().rposition(|it| self.transactions.is_frozen(it.writer));
+            if let Some(frozen) = frozen.filter(|frozen| *frozen > 0) {
+                self.pruned_versions += row.versions.drain(..frozen).count();
+            }
+            row.versions.push(version);
+            row.versions.len()
+        });
+        if count > 2 {
+            self.gc_candidates.push(row_id);
+        }
+        let txn = &mut self.transactions[id.index()];
+        txn.wrote = true;
+        if txn.touched.last() != Some(&row_id) {
+            if txn.touched.is_empty() {
+                txn.touched.reserve(WRITE_SET_CAPACITY);
+            }
+            txn.touched.push(row_id);
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Garbage collection of row versions and finished transactions.
+
+use super::TransactionId;
+use super::engine::Engine;
+use super::row::Version;
+use super::transaction::TxnState;
+use alloc::vec::Vec;
+
+/// Added to the pruning threshold so that small tables are left alone.
+const PRUNE_SLACK: usize = 16;
+
+impl Engine {
+    /// Prunes finished transactions and the versions superseded before the oldest snapshot. Returns
+    /// the number of versions removed since the last call.
+    pub fn collect_garbage(&mut self) -> usize {
+        let watermark = self.prune_transactions();
+        core::mem::take(&mut self.pruned_versions) + self.prune_versions(watermark)
+    }
+
+    fn oldest_snapshot(&self) -> Option<(u64, TransactionId)> {
+        let active = self.transactions.entries().filter(|(_, it)| it.state == TxnState::Active);
+        active.filter_map(|(id, it)| Some((it.snapshot?, id))).min()
+    }
+
+    /// The open transaction with the oldest snapshot, which holds the watermark, and those that have committed above it.
+    #[must_use]
+    pub fn watermark(&self) -> Option<(TransactionId, Vec<TransactionId>)> {
+        let (snapshot, holder) = self.oldest_snapshot()?;
+        let above = self.transactions.entries().filter(
+            |(_, it)| matches!(it.state, TxnState::Committed(commit_ts) if commit_ts > snapshot),
+        );
+        Some((holder, above.map(|(id, _)| id).collect()))
+    }
+
+    /// Prunes the transaction table and dependent state. Returns the oldest active snapshot.
+    fn prune_transactions(&mut self) -> u64 {
+        let watermark =
+            self.oldest_snapshot().map_or(self.last_commit_ts, |(snapshot, _)| snapshot);
+        self.gc_watermark = self.gc_watermark.max(watermark);
+        self.transactions.prune(watermark);
+        let first = self.first_retained();
+        self.ssi.prune(first);
+        if let Some(journal) = &mut self.journal {
+            journal.prune(first);
+        }
+        watermark
+    }
+
+    /// Prunes once the table has doubled, since every retained transaction slows the others.
+    pub(super) fn maybe_prune_transactions(&mut self) {
+        if self.transactions.iter().len() > self.prune_threshold {
+            self.prune_transactions();
+            self.prune_threshold = 2 * self.transactions.iter().len() + PRUNE_SLACK;
+        }
+    }
+
+    #[must_use]
+    pub fn first_retained(&self) -> TransactionId {
+        TransactionId(self.transactions.first() as u32)
+    }
+
+    #[cfg(test)]
+    pub(super) fn retained_count(&self) -> usize {
+        self.transactions.iter().count()
+    }
+
+    /// Removes versions superseded at or before `watermark` and returns their number.
+    pub(super) fn prune_versions(&mut self, watermark: u64) -> usize {
+        let transactions = &self.transactions;
+        let is_below_watermark =
+            |version: &Version| match transactions[version.writer.index()].state {
+                TxnState::Committed(commit_ts) => commit_ts <= watermark,
+                TxnState::Active | TxnState::Aborted => false,
+            };
+        let mut removed = 0;
+        self.gc_candidates.sort();
+        self.gc_candidates.dedup();
+        let rows = &mut self.rows;
+        self.gc_candidates.retain(|row_id| {
+            let Some(position) = rows.position(row_id) else { return false };
+            removed += rows.update_at(position, |row| {
+                let keep_from = row.versions.iter().rposition(is_below_watermark).unwrap_or(0);
+                let removed = row.versions.drain(..keep_from).count();
+                row.versions.shrink_to_fit();
+                removed
+            });
+            let versions = &rows.row_at(position).versions;
+            let is_tombstone = versions.len() == 1 && versions[0].value.is_none();
+            if is_tombstone && is_below_watermark(&versions[0]) {
+                rows.remove(row_id);
+                return false;
+            }
+            is_tombstone || versions.len() > 1
+        });
+        removed
+    }
+}

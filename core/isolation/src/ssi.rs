@@ -1,0 +1,270 @@
+//! Serializable snapshot isolation (Cahill, Röhm and Fekete, 2008; Ports and Grittner, 2012).
+//!
+//! ```text
+//! T1 ──rw──▶ T2 (pivot) ──rw──▶ T3, commits first
+//! ```
+//!
+//! Every non-serializable history under snapshot isolation contains this dangerous structure, where
+//! T1 may equal T3 (Fekete et al., 2005). Aborting one of the three, preferably the pivot,
+//! suffices. Full cycles are not searched for, so some aborts are false positives.
+
+use super::engine::Engine;
+use super::read_set::ReadSet;
+use super::row::Row;
+use super::transaction::TxnState;
+use super::txn_table::TxnTable;
+use super::{Filter, IsolationLevel, Key, TransactionId, Value};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use smallvec::SmallVec;
+
+/// A small sorted set.
+#[derive(Clone, Debug, Default)]
+struct TxnSet(SmallVec<[TransactionId; 4]>);
+
+impl TxnSet {
+    fn insert(&mut self, id: TransactionId) {
+        if let Err(index) = self.0.binary_search(&id) {
+            self.0.insert(index, id);
+        }
+    }
+}
+
+/// A transaction's rw-antidependencies: `readers` are incoming, `writers` outgoing.
+#[derive(Clone, Debug, Default)]
+struct RwEdges {
+    readers: TxnSet,
+    writers: TxnSet,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct SsiTracker {
+    read_set: ReadSet,
+    /// Sparse, since most transactions have no edges.
+    edges: BTreeMap<TransactionId, RwEdges>,
+    /// Pivots that must abort at their next operation.
+    doomed: Vec<TransactionId>,
+    /// Set by `Bug::NearSighted`.
+    pub(super) two_cycles_only: bool,
+}
+
+fn commit_ts(id: TransactionId, txns: &TxnTable) -> Option<u64> {
+    match txns[id.index()].state {
+        TxnState::Committed(ts) => Some(ts),
+        TxnState::Active | TxnState::Aborted => None,
+    }
+}
+
+/// Whether the transaction is known to be read-only and its snapshot predates `ts`.
+fn is_read_only_before(id: TransactionId, ts: u64, txns: &TxnTable) -> bool {
+    let it = &txns[id.index()];
+    let read_only = it.read_only.is_some() || commit_ts(id, txns).is_some() && !it.wrote;
+    read_only && it.snapshot.is_some_and(|snapshot| snapshot < ts)
+}
+
+impl SsiTracker {
+    /// Transactions that overwrote something `id` read.
+    pub(super) fn writers(&self, id: TransactionId) -> &[TransactionId] {
+        self.edges.get(&id).map_or(&[], |edges| &edges.writers.0)
+    }
+
+    fn readers(&self, id: TransactionId) -> &[TransactionId] {
+        self.edges.get(&id).map_or(&[], |edges| &edges.readers.0)
+    }
+
+    #[inline]
+    fn is_doomed(&self, id: TransactionId) -> bool {
+        !self.doomed.is_empty() && self.doomed.contains(&id)
+    }
+
+    /// Drops all state of transactions below `first`.
+    pub(super) fn prune(&mut self, first: TransactionId) {
+        self.read_set.prune(first);
+        self.doomed.retain(|id| *id >= first);
+        self.edges.retain(|id, edges| {
+            if *id >= first {
+                edges.readers.0.retain(|other| *other >= first);
+                edges.writers.0.retain(|other| *other >= first);
+            }
+            *id >= first
+        });
+    }
+
+    /// Records a read that cannot see the versions of `writers`. Returns false if the reader must
+    /// abort.
+    #[inline(always)]
+    pub(super) fn on_read(
+        &mut self,
+        id: TransactionId,
+        filter: Filter,
+        writers: &[TransactionId],
+        txns: &TxnTable,
+    ) -> bool {
+        if self.is_doomed(id) {
+            return false;
+        }
+        self.read_set.add(id, filter);
+        writers.iter().all(|writer| self.add_rw_edge(id, *writer, id, txns))
+    }
+
+    /// Checks a write against tracked reads. Returns false if the writer must abort.
+    #[inline(always)]
+    pub(super) fn on_write(
+        &mut self,
+        id: TransactionId,
+        key: Key,
+        (old, new): (Option<Value>, Option<Value>),
+        txns: &TxnTable,
+    ) -> bool {
+        if self.is_doomed(id) {
+            return false;
+        }
+        self.read_set.is_sole_reader(id, key) || self.check_readers(id, key, [old, new], txns)
+    }
+
+    /// Slow path of `on_write`: adds an edge from each concurrent reader.
+    #[inline(never)]
+    fn check_readers(
+        &mut self,
+        id: TransactionId,
+        key: Key,
+        values: [Option<Value>; 2],
+        txns: &TxnTable,
+    ) -> bool {
+        let is_concurrent = |other: TransactionId| {
+            other != id
+                && match txns[other.index()].state {
+                    TxnState::Active => true,
+                    TxnState::Committed(ts) => Some(ts) > txns[id.index()].snapshot,
+                    TxnState::Aborted => false,
+                }
+        };
+        let mut readers = TxnSet::default();
+        self.read_set.for_each_reader(key, values, |other| {
+            if is_concurrent(other) {
+                readers.insert(other);
+            }
+        });
+        readers.0.iter().all(|reader| self.add_rw_edge(*reader, id, id, txns))
+    }
+
+    /// Adds the edge `reader` → `writer`. Returns false if `actor`, the one now executing, must
+    /// abort.
+    fn add_rw_edge(
+        &mut self,
+        reader: TransactionId,
+        writer: TransactionId,
+        actor: TransactionId,
+        txns: &TxnTable,
+    ) -> bool {
+        let is_tracked = |id: TransactionId| txns[id.index()].level == IsolationLevel::Serializable;
+        if reader == writer || !is_tracked(reader) || !is_tracked(writer) {
+            return true;
+        }
+        self.edges.entry(reader).or_default().writers.insert(writer);
+        self.edges.entry(writer).or_default().readers.insert(reader);
+        let (reader_commit, writer_commit) = (commit_ts(reader, txns), commit_ts(writer, txns));
+        // The writer is the pivot if it has an edge to a transaction that committed first.
+        let committed_first = |ts: u64| {
+            reader_commit.is_none_or(|reader| ts <= reader)
+                && writer_commit.is_none_or(|writer| ts <= writer)
+                && !is_read_only_before(reader, ts, txns)
+        };
+        let two_cycles_only = self.two_cycles_only;
+        let out_edges = self.writers(writer).iter().copied();
+        let out_edges = out_edges.filter(|it| !two_cycles_only || *it == reader);
+        let mut danger = out_edges.filter_map(|it| commit_ts(it, txns)).any(committed_first);
+        // The reader is the pivot if it has an incoming edge and the writer committed first.
+        if let Some(ts) = writer_commit {
+            danger |= self.readers(reader).iter().copied().any(|first| {
+                let aborted =
+                    txns[first.index()].state == TxnState::Aborted || self.is_doomed(first);
+                let commits_later = commit_ts(first, txns).is_none_or(|first| first >= ts);
+                let counts = !two_cycles_only || first == writer;
+                counts && !aborted && commits_later && !is_read_only_before(first, ts, txns)
+            });
+        }
+        if !danger {
+            return true;
+        }
+        // The actor aborts, unless it is T1 and the pivot is still active: then the pivot is
+        // doomed.
+        if actor == writer || writer_commit.is_some() {
+            return false;
+        }
+        self.doomed.push(writer);
+        true
+    }
+
+    /// Pre-commit check. Dooms the pivot of each dangerous structure in which `id` is T3.
+    #[inline]
+    pub(super) fn may_commit(&mut self, id: TransactionId, txns: &TxnTable) -> bool {
+        if self.is_doomed(id) {
+            return false;
+        }
+        let Some(edges) = self.edges.get(&id) else { return true };
+        for pivot in edges.readers.0.iter().copied() {
+            if txns[pivot.index()].state != TxnState::Active || self.is_doomed(pivot) {
+                continue;
+            }
+            let dangerous = self.readers(pivot).iter().copied().any(|first| {
+                first == id
+                    || !self.two_cycles_only
+                        && txns[first.index()].state == TxnState::Active
+                        && txns[first.index()].read_only.is_none()
+                        && !self.is_doomed(first)
+            });
+            if dangerous {
+                self.doomed.push(pivot);
+            }
+        }
+        true
+    }
+}
+
+impl Engine {
+    /// How many reads SSI has tracked so far.
+    #[must_use]
+    pub fn tracked_reads(&self) -> u64 {
+        self.ssi.read_set.count()
+    }
+
+    /// Records a read and its rw-antidependencies. Returns false if the reader must abort.
+    pub(super) fn track_read(&mut self, id: TransactionId, filter: Filter) -> bool {
+        let snapshot = self.transactions[id.index()].snapshot.unwrap_or(self.last_commit_ts);
+        let mut writers = Vec::new();
+        self.covered_rows(filter).for_each(|((key, _), row)| {
+            self.collect_invisible_writers(id, snapshot, filter, (*key, row), &mut writers);
+        });
+        self.ssi.on_read(id, filter, &writers, &self.transactions)
+    }
+
+    /// Appends the writers of invisible versions whose old or new value matches `filter`.
+    #[inline]
+    pub(super) fn collect_invisible_writers(
+        &self,
+        id: TransactionId,
+        snapshot: u64,
+        filter: Filter,
+        (key, row): (Key, &Row),
+        writers: &mut Vec<TransactionId>,
+    ) {
+        if row.versions.last().is_some_and(|last| self.transactions.is_frozen(last.writer)) {
+            return;
+        }
+        let matches = |value: Option<Value>| value.is_some_and(|value| filter.matches(key, value));
+        let mut previous_matched = false;
+        for version in &row.versions {
+            let is_invisible = || match self.state(version.writer) {
+                TxnState::Committed(ts) => ts > snapshot,
+                TxnState::Active => version.writer != id,
+                TxnState::Aborted => false,
+            };
+            let matches = matches(version.value);
+            if (previous_matched || matches) && is_invisible() {
+                writers.push(version.writer);
+            }
+            previous_matched = matches;
+        }
+    }
+}

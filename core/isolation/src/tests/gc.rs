@@ -1,0 +1,77 @@
+//! Differential test of garbage collection and the fast path. Locking levels are excluded: they
+//! lock tombstones, so collection changes which statements wait.
+
+use super::random_statement;
+use crate::{Engine, IsolationLevel, StatementStatus, TransactionId};
+use alloc::format;
+use alloc::vec::Vec;
+use shardlab_base::Rng;
+
+const ROWS: [(i64, i64); 4] = [(1, 10), (2, 20), (3, 30), (4, 40)];
+
+/// Resumes waiters in both engines and removes finished ones from `waits`.
+fn resume_all(engines: &mut [Engine; 2], waits: &mut Vec<TransactionId>) {
+    loop {
+        let [expected, actual] = engines.each_mut().map(Engine::resume_next);
+        assert_eq!(format!("{expected:?}"), format!("{actual:?}"));
+        match expected {
+            None => return,
+            Some((_, StatementStatus::Blocked(_))) => {}
+            Some((id, _)) => waits.retain(|waiting| *waiting != id),
+        }
+    }
+}
+
+#[test]
+fn gc_and_fast_path_preserve_results() {
+    for level in [
+        IsolationLevel::ReadCommitted,
+        IsolationLevel::RepeatableRead,
+        IsolationLevel::Serializable,
+        IsolationLevel::SqlServerSnapshot,
+        IsolationLevel::OracleSerializable,
+        IsolationLevel::Optimistic,
+        IsolationLevel::CockroachSerializable,
+    ] {
+        let mut rng = Rng::derive(4, 44);
+        let (mut retained, mut collected) = ([0, 0], 0);
+        for _ in 0..60 {
+            let mut engines = [Engine::new(ROWS), Engine::new(ROWS)];
+            // The reference engine never prunes, and its access log disables the fast path.
+            engines[0].prune_threshold = usize::MAX;
+            engines[0].enable_access_log();
+            let begin = |engines: &mut [Engine; 2]| engines.each_mut().map(|it| it.begin(level))[0];
+            let mut open: Vec<TransactionId> = (0..5).map(|_| begin(&mut engines)).collect();
+            let mut waits = Vec::new();
+            for _ in 0..200 {
+                let at = rng.below(5) as usize;
+                let id = open[at];
+                if waits.contains(&id) {
+                    continue;
+                }
+                let ends = rng.bernoulli(300_000);
+                let statement = random_statement(&mut rng);
+                let [expected, actual] = engines.each_mut().map(|engine| match ends {
+                    true => engine.commit(id),
+                    false => engine.execute(id, statement),
+                });
+                assert_eq!(format!("{expected:?}"), format!("{actual:?}"), "{level:?}");
+                if matches!(expected, StatementStatus::Blocked(_)) {
+                    waits.push(id);
+                }
+                resume_all(&mut engines, &mut waits);
+                if ends {
+                    open[at] = begin(&mut engines);
+                    collected += engines[1].collect_garbage();
+                }
+                assert_eq!(engines[0].rows(), engines[1].rows(), "{level:?}");
+            }
+            retained = [
+                retained[0] + engines[0].retained_count(),
+                retained[1] + engines[1].retained_count(),
+            ];
+        }
+        assert!(collected > 100, "{level:?}: {collected} versions were forgotten");
+        assert!(retained[1] * 2 < retained[0], "{level:?}: {retained:?}");
+    }
+}

@@ -1,0 +1,257 @@
+//! Multi-version timestamp ordering, after CockroachDB.
+//!
+//! A serializable transaction commits at its snapshot timestamp, unless it writes a key that was
+//! read at that timestamp or later. It is then pushed past all commits and must refresh its reads.
+//! Readers wait for write intents with earlier timestamps.
+//!
+//! Weaker levels share the write path: a statement finds all its rows, then writes once none is
+//! locked.
+
+use super::bug::Bug;
+use super::engine::Engine;
+use super::level::ReadPolicy;
+use super::lock_table::LockTarget;
+use super::row::RowId;
+use super::statement::read_filter;
+use super::transaction::{ActiveStatement, TxnState};
+use super::{
+    Filter, IsolationLevel, Key, Statement, StatementOutput, StatementStatus, TransactionId,
+    TxnError, Value, VersionId, WaitPolicy,
+};
+use alloc::vec::Vec;
+
+impl Engine {
+    /// Runs a whole statement, restarting it after a wait.
+    pub(super) fn execute_ordered(
+        &mut self,
+        id: TransactionId,
+        mut running: ActiveStatement,
+    ) -> StatementStatus {
+        let (rules, statement) = (self.rules(id), running.statement);
+        let Some(filter) = read_filter(statement) else {
+            return StatementStatus::Failed(TxnError::Busy);
+        };
+        if rules.read_policy == ReadPolicy::StatementSnapshot && !rules.first_writer_wins {
+            self.transactions[id.index()].snapshot = Some(self.last_commit_ts);
+        }
+        if rules.validates_reads
+            && let Some((key, writer)) = self.earlier_intent(id, filter)
+        {
+            self.transactions[id.index()].current_key = key;
+            return self.wait(id, running, writer);
+        }
+        if self.access_log.is_enabled() {
+            running.read_versions = self.visible_versions(id, statement);
+        }
+        let changes = match statement {
+            Statement::Insert(key, value) => self.prepare_insert(id, key).map(|row_id| {
+                let row = (row_id, None, Some(value));
+                Vec::from([row])
+            }),
+            Statement::Read(_) => Ok(Vec::new()),
+            _ => self.prepare_writes(id, filter, &mut running),
+        };
+        let changes = match changes {
+            Ok(changes) => changes,
+            Err(Interruption::Blocked(other)) if rules.no_wait => {
+                return self.fail(id, TxnError::Locked(other.0));
+            }
+            Err(Interruption::Blocked(other)) => return self.wait(id, running, other),
+            Err(Interruption::Failed(failure)) => return self.fail(id, failure),
+        };
+        if let Statement::Read(_) = statement {
+            let rows = self.matching_rows(id, filter);
+            let row = |(row_id, _): &(RowId, VersionId)| {
+                Some((row_id.0, self.visible_version(id, self.rows.get(row_id)?)?.value?))
+            };
+            running.result_rows = rows.iter().filter_map(row).collect();
+        }
+        self.log_read(id, &mut running);
+        // A serializable writer must not commit into this snapshot later. The reader pushes it instead of waiting.
+        let pushes = self.transactions[id.index()].level == IsolationLevel::CockroachRepeatableRead;
+        if pushes {
+            self.push_writers(filter);
+        }
+        if rules.validates_reads || pushes {
+            self.transactions[id.index()].reads.push(filter);
+        }
+        running.affected_rows = changes.len() as u32;
+        for (row_id, old, new) in changes {
+            if self.write(id, row_id, (old, new)).is_ok() && self.is_read_later(id, row_id.0) {
+                self.transactions[id.index()].is_pushed = true;
+            }
+        }
+        running.result_rows.sort();
+        StatementStatus::Done(match statement {
+            Statement::Read(_) | Statement::Lock(..) => {
+                StatementOutput::Rows(running.result_rows.into())
+            }
+            _ => StatementOutput::Changed(running.affected_rows),
+        })
+    }
+
+    /// Finds an uncommitted write covered by `filter`, at or below the reader's timestamp.
+    fn earlier_intent(
+        &self,
+        id: TransactionId,
+        filter: Filter,
+    ) -> Option<(Key, (TransactionId, VersionId))> {
+        let read_ts = self.transactions[id.index()].snapshot;
+        let is_before = |by: TransactionId| {
+            let other = &self.transactions[by.index()];
+            by != id
+                && other.state == TxnState::Active
+                && !other.is_pushed
+                && other.snapshot <= read_ts
+        };
+        self.covered_rows(filter).find_map(|((key, _), row)| {
+            let version = row.versions.iter().find(|version| is_before(version.writer))?;
+            Some((*key, (version.writer, version.id)))
+        })
+    }
+
+    /// A conflicting holder in the lock table, which YugabyteDB's serializable level uses. Such
+    /// locks last until the transaction ends.
+    fn lock_table_blocker(
+        &self,
+        id: TransactionId,
+        target: LockTarget,
+    ) -> Option<(TransactionId, VersionId)> {
+        self.locks.write_blocker(id, target).map(|other| (other, 0))
+    }
+
+    /// Pushes the active writers of keys that `filter` covers.
+    fn push_writers(&mut self, filter: Filter) {
+        let writers = self
+            .covered_rows(filter)
+            .flat_map(|(_, row)| &row.versions)
+            .map(|version| version.writer);
+        let open: Vec<TransactionId> = writers.filter(|by| self.is_active(*by)).collect();
+        for writer in open {
+            self.transactions[writer.index()].is_pushed = true;
+        }
+    }
+
+    /// Checks an insert for lock, uniqueness and write conflicts.
+    fn prepare_insert(&self, id: TransactionId, key: Key) -> Result<RowId, Interruption> {
+        if let Some(other) = self
+            .lock_table_blocker(id, LockTarget::InsertIntention(key))
+            .or(self.lock_table_blocker(id, LockTarget::Row(key)))
+        {
+            return Err(Interruption::Blocked(other));
+        }
+        let Some(row) = self.rows.get(&(key, 0)) else { return Ok((key, 0)) };
+        if let Some(other) = self.lock_holder(id, row) {
+            return Err(Interruption::Blocked(other));
+        }
+        let newest = row.versions.last().copied();
+        if newest.is_some_and(|version| version.value.is_some()) {
+            return Err(Interruption::Failed(TxnError::Exists));
+        }
+        let seen = self.visible_version(id, row).map(|version| version.id);
+        match newest.filter(|newest| Some(newest.id) != seen) {
+            Some(newest) => Err(Interruption::Failed(TxnError::ConcurrentUpdate(newest.writer))),
+            None => Ok((key, 0)),
+        }
+    }
+
+    /// Computes the statement's writes, provided none of its rows is locked or concurrently
+    /// updated.
+    fn prepare_writes(
+        &mut self,
+        id: TransactionId,
+        filter: Filter,
+        running: &mut ActiveStatement,
+    ) -> Result<Vec<RowChange>, Interruption> {
+        let (mut changes, mut to_lock) = (Vec::new(), Vec::new());
+        running.result_rows.clear();
+        for (row_id, version_id) in self.matching_rows(id, filter) {
+            self.transactions[id.index()].current_key = row_id.0;
+            let Some(row) = self.rows.get(&row_id) else { continue };
+            match (
+                self.lock_holder(id, row)
+                    .or(self.lock_table_blocker(id, LockTarget::Row(row_id.0))),
+                running.statement,
+            ) {
+                (Some((other, _)), Statement::Lock(_, WaitPolicy::NoWait)) => {
+                    return Err(Interruption::Failed(TxnError::Locked(other)));
+                }
+                (Some(_), Statement::Lock(_, WaitPolicy::Skip)) => continue,
+                (Some(other), _) => return Err(Interruption::Blocked(other)),
+                (None, _) => {}
+            }
+            let Some(newest) = row.versions.last() else { continue };
+            let start_ts = self.transactions[id.index()].snapshot;
+            let is_newer = matches!(self.state(newest.writer), TxnState::Committed(commit_ts) if Some(commit_ts) > start_ts);
+            if newest.id != version_id || is_newer && self.rules(id).first_writer_wins {
+                return Err(Interruption::Failed(TxnError::ConcurrentUpdate(newest.writer)));
+            }
+            let Some(value) = newest.value else { continue };
+            match running.statement {
+                Statement::Update(_, change) => {
+                    changes.push((row_id, Some(value), Some(change.apply(value))));
+                }
+                Statement::Delete(_) => changes.push((row_id, Some(value), None)),
+                Statement::Read(_) | Statement::Lock(..) | Statement::Insert(..) => {
+                    running.result_rows.push((row_id.0, value));
+                    to_lock.push(row_id);
+                }
+            }
+        }
+        for row_id in to_lock {
+            self.lock_row(id, row_id);
+        }
+        Ok(changes)
+    }
+
+    /// Whether another transaction read `key` at or after this one's timestamp (the timestamp cache
+    /// check).
+    fn is_read_later(&self, id: TransactionId, key: Key) -> bool {
+        if self.bugs.has(Bug::EarlyTimestamp) {
+            return false;
+        }
+        let write_ts = self.transactions[id.index()].snapshot;
+        let mut others = self.transactions.entries();
+        others.any(|(other, it)| {
+            let counts = other != id && it.state != TxnState::Aborted && it.snapshot >= write_ts;
+            counts && it.reads.iter().any(|filter| filter.covers_key(key))
+        })
+    }
+
+    /// Commits at the snapshot timestamp or, if pushed, at a new one after a read refresh.
+    pub(super) fn commit_ordered(&mut self, id: TransactionId) -> StatementStatus {
+        let txn = &self.transactions[id.index()];
+        if !txn.is_pushed || !txn.wrote {
+            let commit_ts = txn.snapshot.unwrap_or(self.last_commit_ts);
+            self.transactions[id.index()].state = TxnState::Committed(commit_ts);
+            self.release_locks(id);
+            return StatementStatus::Done(StatementOutput::Ended(true));
+        }
+        if let Some((other, key)) = self.validation_conflict(id)
+            && !self.bugs.has(Bug::BlindRefresh)
+        {
+            self.explain_validation_failure(id, other, key);
+            self.roll_back(id);
+            return StatementStatus::Failed(TxnError::SerializationFailure);
+        }
+        self.last_commit_ts += 1;
+        let now = self.last_commit_ts;
+        let txn = &mut self.transactions[id.index()];
+        (txn.state, txn.snapshot) = (TxnState::Committed(now), Some(now));
+        // The reads moved to the new timestamp, so push their active writers past it.
+        for filter in txn.reads.clone() {
+            self.push_writers(filter);
+        }
+        self.release_locks(id);
+        StatementStatus::Done(StatementOutput::Ended(true))
+    }
+}
+
+/// Row, old value and new value.
+type RowChange = (RowId, Option<Value>, Option<Value>);
+
+enum Interruption {
+    /// The lock holder and the version since which it has held the row.
+    Blocked((TransactionId, VersionId)),
+    Failed(TxnError),
+}

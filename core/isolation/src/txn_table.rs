@@ -1,0 +1,108 @@
+//! The transaction table.
+
+use super::transaction::{Transaction, TxnState};
+use super::{IsolationLevel, TransactionId};
+use alloc::collections::VecDeque;
+use core::ops::{Index, IndexMut};
+
+/// Transactions by ID. A pruned ID is frozen: it counts as committed before all others.
+#[derive(Clone, Debug)]
+pub(super) struct TxnTable {
+    first: usize,
+    retained: VecDeque<Transaction>,
+    frozen: Transaction,
+}
+
+impl Default for TxnTable {
+    fn default() -> Self {
+        Self { first: 0, retained: VecDeque::new(), frozen: Self::frozen() }
+    }
+}
+
+impl TxnTable {
+    fn frozen() -> Transaction {
+        let mut frozen = Transaction::new(IsolationLevel::ReadCommitted);
+        (frozen.state, frozen.ended) = (TxnState::Committed(1), true);
+        frozen
+    }
+
+    pub(super) fn next_id(&self) -> usize {
+        self.first + self.retained.len()
+    }
+
+    /// The lowest retained ID.
+    pub(super) fn first(&self) -> usize {
+        self.first
+    }
+
+    /// Whether the transaction was pruned, making its writes visible to every snapshot.
+    pub(super) fn is_frozen(&self, id: TransactionId) -> bool {
+        id.index() < self.first
+    }
+
+    pub(super) fn push(&mut self, transaction: Transaction) {
+        self.retained.push_back(transaction);
+    }
+
+    pub(super) fn get(&self, index: usize) -> Option<&Transaction> {
+        self.retained.get(index.checked_sub(self.first)?)
+    }
+
+    pub(super) fn get_mut(&mut self, index: usize) -> Option<&mut Transaction> {
+        self.retained.get_mut(index.checked_sub(self.first)?)
+    }
+
+    pub(super) fn entries(&self) -> impl Iterator<Item = (TransactionId, &Transaction)> {
+        (self.first as u32..).map(TransactionId).zip(&self.retained)
+    }
+
+    pub(super) fn iter(&self) -> impl ExactSizeIterator<Item = &Transaction> {
+        self.retained.iter()
+    }
+
+    /// Drops finished transactions from the front, up to the first that overlapped one that is
+    /// active or committed after `watermark`.
+    pub(super) fn prune(&mut self, watermark: u64) {
+        let is_live = |it: &&Transaction| match it.state {
+            TxnState::Active => true,
+            TxnState::Committed(commit_ts) => commit_ts > watermark,
+            TxnState::Aborted => false,
+        };
+        let snapshots = self.retained.iter().filter(is_live).filter_map(|it| it.snapshot);
+        let horizon = snapshots.min().unwrap_or(watermark).min(watermark);
+        // Under timestamp ordering, reads at an equal timestamp still conflict.
+        let is_timestamp_ordered =
+            |it: &Transaction| it.level == IsolationLevel::CockroachSerializable;
+        let can_prune = |it: &Transaction| match it.state {
+            TxnState::Active => false,
+            TxnState::Committed(commit_ts) => {
+                commit_ts < horizon || commit_ts == horizon && !is_timestamp_ordered(it)
+            }
+            TxnState::Aborted => it.ended,
+        };
+        while self.retained.front().is_some_and(can_prune) {
+            self.retained.pop_front();
+            self.first += 1;
+        }
+    }
+}
+
+impl Index<usize> for TxnTable {
+    type Output = Transaction;
+
+    fn index(&self, index: usize) -> &Transaction {
+        self.get(index).unwrap_or(&self.frozen)
+    }
+}
+
+impl IndexMut<usize> for TxnTable {
+    fn index_mut(&mut self, index: usize) -> &mut Transaction {
+        match index.checked_sub(self.first).filter(|index| *index < self.retained.len()) {
+            Some(index) => &mut self.retained[index],
+            None => {
+                self.frozen = Self::frozen();
+                &mut self.frozen
+            }
+        }
+    }
+}

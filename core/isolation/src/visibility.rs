@@ -1,0 +1,254 @@
+//! MVCC visibility and snapshot scans.
+
+use super::access::VersionId;
+use super::bug::{Bug, Bugs};
+use super::engine::Engine;
+use super::level::{ReadPolicy, WritePolicy};
+use super::row::{Row, RowId, Version};
+use super::row_store::LatestVersion;
+use super::statement::{Statement, read_filter};
+use super::transaction::TxnState;
+use super::{Filter, Key, TransactionId, Value};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+/// `Bug::TwoOracles`: delay, in commits, before the other oracle's commits become visible.
+const ORACLE_LAG: u64 = 2;
+
+#[derive(Clone, Copy)]
+struct ReadView {
+    id: TransactionId,
+    read_uncommitted: bool,
+    snapshot: u64,
+    /// Set by `Bug::TwoOracles`.
+    oracle_lags: bool,
+}
+
+struct ScanState {
+    id: TransactionId,
+    view: ReadView,
+    filter: Filter,
+    tracked: bool,
+    rows: Vec<(Key, Value)>,
+    writers: Vec<TransactionId>,
+}
+
+impl Engine {
+    /// The versions of the committed rows.
+    #[must_use]
+    pub fn versions(&self) -> Vec<(Key, VersionId, Value)> {
+        let newest = |row: &Row| {
+            let version = self.latest_committed(row)?;
+            Some((version.id, version.value?))
+        };
+        let all = self.rows.iter();
+        all.filter_map(|((key, _), row)| newest(row).map(|(id, value)| (*key, id, value))).collect()
+    }
+
+    /// The final value of each key the transaction wrote; `None` for a delete.
+    #[must_use]
+    pub fn write_set(&self, id: TransactionId) -> Vec<(Key, Option<Value>)> {
+        let mut written: BTreeMap<Key, Version> = BTreeMap::new();
+        for row_id in &self.transactions[id.index()].touched {
+            let versions = self.rows.get(row_id).map_or(&[][..], |row| &row.versions);
+            if let Some(own_version) = versions.iter().rfind(|version| version.writer == id) {
+                let last = written.entry(row_id.0).or_insert(*own_version);
+                if last.id < own_version.id {
+                    *last = *own_version;
+                }
+            }
+        }
+        written.into_iter().map(|(key, version)| (key, version.value)).collect()
+    }
+
+    /// The committed rows.
+    #[must_use]
+    pub fn rows(&self) -> Vec<(Key, Value)> {
+        let newest = |row: &Row| self.latest_committed(row).and_then(|version| version.value);
+        self.rows.iter().filter_map(|((key, _), row)| Some((*key, newest(row)?))).collect()
+    }
+
+    pub(super) fn latest_committed(&self, row: &Row) -> Option<Version> {
+        let is_committed = |it: &&Version| matches!(self.state(it.writer), TxnState::Committed(_));
+        row.versions.iter().rfind(is_committed).copied()
+    }
+
+    pub(super) fn visible_version(&self, id: TransactionId, row: &Row) -> Option<Version> {
+        self.version_in_view(self.read_view(id), row)
+    }
+
+    fn read_view(&self, id: TransactionId) -> ReadView {
+        let read_uncommitted = self.rules(id).read_policy == ReadPolicy::Uncommitted;
+        let txn = &self.transactions[id.index()];
+        let snapshot = txn.read_ts.or(txn.snapshot).unwrap_or(self.last_commit_ts);
+        ReadView { id, read_uncommitted, snapshot, oracle_lags: self.bugs.has(Bug::TwoOracles) }
+    }
+
+    fn version_in_view(&self, view: ReadView, row: &Row) -> Option<Version> {
+        let ReadView { id, read_uncommitted: newest, snapshot, oracle_lags } = view;
+        if let Some(last) = row.versions.last()
+            && (newest || self.transactions.is_frozen(last.writer))
+        {
+            return Some(*last);
+        }
+        let lag = |by: TransactionId| {
+            let foreign = oracle_lags && (by.0 ^ id.0) & 1 == 1;
+            if foreign { ORACLE_LAG } else { 0 }
+        };
+        let is_visible = |version: &&Version| match self.state(version.writer) {
+            _ if version.writer == id => true,
+            TxnState::Committed(commit_ts) => {
+                commit_ts <= 1 || commit_ts + lag(version.writer) <= snapshot
+            }
+            TxnState::Active | TxnState::Aborted => false,
+        };
+        row.versions.iter().rfind(is_visible).copied()
+    }
+
+    /// Returns the visible matching rows in key order and, if `tracked`, the writers of invisible
+    /// versions.
+    pub(super) fn read(
+        &self,
+        id: TransactionId,
+        filter: Filter,
+        tracked: bool,
+    ) -> (Vec<(Key, Value)>, Vec<TransactionId>) {
+        let (view, rows, writers) = (self.read_view(id), Vec::new(), Vec::new());
+        let mut scan = ScanState { id, view, filter, tracked, rows, writers };
+        // Monomorphize per filter, since the predicate dominates the cost per row.
+        match filter {
+            Filter::All => self.scan(&mut scan, self.rows.len()),
+            Filter::Range(_, count) => self.scan(&mut scan, self.rows.len().min(count as usize)),
+            Filter::Value(wanted) => self.scan_filtered(&mut scan, |_, value| value == wanted),
+            Filter::Keys(_) | Filter::Multiple(_) => {
+                self.scan_filtered(&mut scan, |key, value| filter.matches(key, value));
+            }
+            Filter::Key(_) => self.covered_rows(filter).for_each(|(row_id, row)| {
+                let value = self.read_version_chain(&mut scan, row_id, row);
+                scan.rows.extend(value.map(|value| (row_id.0, value)));
+            }),
+        }
+        // Re-inserting a still visible key yields two rows for it.
+        if self.has_reinserted_keys {
+            scan.rows.sort();
+        }
+        (scan.rows, scan.writers)
+    }
+
+    /// Reads all rows within the filter's bounds. Fully frozen pages are copied in bulk.
+    fn scan(&self, scan: &mut ScanState, capacity: usize) {
+        scan.rows.reserve(capacity);
+        for page @ (ids, newest, _) in self.rows.pages_between(scan.filter.bounds()) {
+            let (before, mut all_frozen) = (scan.rows.len(), true);
+            scan.rows.extend(ids.iter().zip(newest).map(|(id, newest)| {
+                all_frozen &= self.transactions.is_frozen(newest.writer) & newest.exists;
+                (id.0, newest.value)
+            }));
+            if !all_frozen {
+                scan.rows.truncate(before);
+                self.scan_page(scan, page, |_, _| true);
+            }
+        }
+    }
+
+    fn scan_filtered(&self, scan: &mut ScanState, matches: impl Fn(Key, Value) -> bool) {
+        for page in self.rows.pages_between(scan.filter.bounds()) {
+            self.scan_page(scan, page, &matches);
+        }
+    }
+
+    fn scan_page(
+        &self,
+        scan: &mut ScanState,
+        (ids, newest, rows): (&[RowId], &[LatestVersion], &[Row]),
+        matches: impl Fn(Key, Value) -> bool,
+    ) {
+        ids.iter().zip(newest).zip(rows).for_each(|((row_id, &newest), row)| {
+            let value = match self.transactions.is_frozen(newest.writer) {
+                true => newest.value(),
+                false if self.is_latest_in_snapshot(scan, newest) => newest.value(),
+                false => self.read_version_chain(scan, row_id, row),
+            };
+            if let Some(value) = value.filter(|value| matches(row_id.0, *value)) {
+                scan.rows.push((row_id.0, value));
+            }
+        });
+    }
+
+    /// When true, the row has no invisible writer and its version chain can be skipped.
+    fn is_latest_in_snapshot(&self, scan: &ScanState, newest: LatestVersion) -> bool {
+        let is_committed = match self.state(newest.writer) {
+            TxnState::Committed(commit_ts) => commit_ts <= scan.view.snapshot,
+            TxnState::Active | TxnState::Aborted => false,
+        };
+        is_committed && self.bugs == Bugs::default()
+    }
+
+    /// Slow path for recently modified rows.
+    #[inline(never)]
+    fn read_version_chain(
+        &self,
+        scan: &mut ScanState,
+        (key, _): &RowId,
+        row: &Row,
+    ) -> Option<Value> {
+        // A writer matters only if some version matches.
+        let may_match = |filter| match filter {
+            Filter::Value(wanted) => row.versions.iter().any(|it| it.value == Some(wanted)),
+            filter => filter.covers_key(*key),
+        };
+        if scan.tracked && may_match(scan.filter) {
+            let (id, snapshot, filter) = (scan.id, scan.view.snapshot, scan.filter);
+            self.collect_invisible_writers(id, snapshot, filter, (*key, row), &mut scan.writers);
+        }
+        self.version_in_view(scan.view, row)?.value
+    }
+
+    /// Visible versions of all rows the statement covers, matching or not.
+    pub(super) fn visible_versions(
+        &self,
+        id: TransactionId,
+        statement: Statement,
+    ) -> Vec<(RowId, VersionId)> {
+        let version_id =
+            |(row_id, row): (&RowId, &Row)| Some((*row_id, self.visible_version(id, row)?.id));
+        let filter = read_filter(statement).unwrap_or(Filter::All);
+        self.covered_rows(filter).filter_map(version_id).collect()
+    }
+
+    pub(super) fn covered_rows(&self, filter: Filter) -> impl Iterator<Item = (&RowId, &Row)> {
+        let (first, last) = filter.bounds();
+        let rows = self.rows.iter_from(&(first, 0)).take_while(move |((key, _), _)| *key <= last);
+        rows.filter(move |((key, _), _)| filter.covers_key(*key))
+    }
+
+    /// Visible rows that match `filter`, in version order.
+    pub(super) fn matching_rows(
+        &self,
+        id: TransactionId,
+        filter: Filter,
+    ) -> VecDeque<(RowId, u64)> {
+        let matches = |(row_id, row): (&RowId, &Row)| {
+            let version = self.visible_version(id, row)?;
+            filter.matches(row_id.0, version.value?).then_some((*row_id, version.id))
+        };
+        let mut rows: Vec<(RowId, u64)> = self.covered_rows(filter).filter_map(matches).collect();
+        rows.sort_by_key(|(_, version_id)| *version_id);
+        rows.into()
+    }
+
+    /// Another active transaction that locks the row, and the version since which it has.
+    pub(super) fn lock_holder(
+        &self,
+        id: TransactionId,
+        row: &Row,
+    ) -> Option<(TransactionId, VersionId)> {
+        if self.bugs.has(Bug::EarlyUnlock) || self.rules(id).write_policy == WritePolicy::Optimistic
+        {
+            return None;
+        }
+        let writer = row.versions.last().map(|version| (version.writer, version.id));
+        let other = |(by, _): &(TransactionId, VersionId)| *by != id && self.is_active(*by);
+        writer.filter(other).or_else(|| row.locked_by.filter(other))
+    }
+}

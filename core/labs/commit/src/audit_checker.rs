@@ -1,0 +1,111 @@
+//! Black-box audit checker, which uses only the order of client-visible events and no timestamps.
+//!
+//! An audit is fractured if its sum differs from the bank's total, or if it and the previous audit
+//! each saw a write that the other missed. It is stale if a shard reports fewer writes than clients
+//! had observed when it began.
+
+use super::auditors::AuditResult;
+use super::display::audit_name;
+use super::invariants::FirstViolation;
+use super::message::{BankEvent, BankEventKind, TransferOutcome};
+use super::settings::BankSettings;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+
+/// Per-shard vectors are ordered by shard index.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AuditChecker {
+    acked_commits: Vec<u64>,
+    /// Lower bound on each shard's write count.
+    min_writes: Vec<u64>,
+    /// By client: the participants of its transfer, with their `min_writes` when it began.
+    transfers: BTreeMap<u32, Vec<(usize, u64)>>,
+    /// By auditor.
+    min_writes_at_start: BTreeMap<u32, Vec<u64>>,
+    last: Option<Rc<AuditResult>>,
+    /// Coverage: audits that ended after some transfer began. `audits_after_commit` counts those
+    /// that began after one committed.
+    pub(super) audits_after_begin: u64,
+    pub(super) audits_after_commit: u64,
+    pub(super) fractured: FirstViolation,
+    pub(super) stale: FirstViolation,
+}
+
+impl AuditChecker {
+    /// Returns true on the first violation of either invariant.
+    pub(super) fn observe(&mut self, seq: u32, event: &BankEvent, settings: &BankSettings) -> bool {
+        self.acked_commits.resize(settings.shards.len(), 0);
+        self.min_writes.resize(settings.shards.len(), 0);
+        let client = event.txn.client;
+        match &event.kind {
+            BankEventKind::Requested(transfer) => {
+                let participants = settings.shards_of(&transfer.legs);
+                let indexes = (0..self.min_writes.len())
+                    .filter(|index| participants.contains(&settings.shards[*index]));
+                self.transfers
+                    .insert(client, indexes.map(|index| (index, self.min_writes[index])).collect());
+            }
+            BankEventKind::Completed(TransferOutcome::Committed, _) => {
+                for &(index, before) in self.transfers.get(&client).into_iter().flatten() {
+                    self.acked_commits[index] += 1;
+                    self.min_writes[index] =
+                        self.min_writes[index].max(before + 1).max(self.acked_commits[index]);
+                }
+            }
+            BankEventKind::AuditStarted => {
+                self.min_writes_at_start.insert(client, self.min_writes.clone());
+            }
+            BankEventKind::AuditCompleted(audit) => {
+                return self.check_audit(seq, event, audit, settings.total);
+            }
+            _ => {}
+        }
+        false
+    }
+
+    fn check_audit(
+        &mut self,
+        seq: u32,
+        event: &BankEvent,
+        audit: &Rc<AuditResult>,
+        total: i64,
+    ) -> bool {
+        let before = (self.fractured.is_some(), self.stale.is_some());
+        let (name, sum) = (audit_name(event.txn), audit.sum());
+        if sum != total {
+            self.fractured.get_or_insert((seq, format!("{name} found {sum} in place of {total}")));
+        }
+        let is_ahead = |one: &AuditResult, other: &AuditResult| {
+            one.subtotals
+                .iter()
+                .zip(&other.subtotals)
+                .any(|(one, other)| one.write_count > other.write_count)
+        };
+        let last = self.last.replace(audit.clone());
+        if last.is_some_and(|last| is_ahead(&last, audit) && is_ahead(audit, &last)) {
+            let description =
+                format!("{name} and the one before it saw transfers in different orders");
+            self.fractured.get_or_insert((seq, description));
+        }
+        let min_writes_at_start =
+            self.min_writes_at_start.remove(&event.txn.client).unwrap_or_default();
+        if audit
+            .subtotals
+            .iter()
+            .zip(&min_writes_at_start)
+            .any(|(subtotal, floor)| subtotal.write_count < *floor)
+        {
+            let description =
+                format!("{name} missed a transfer that was committed before it began");
+            self.stale.get_or_insert((seq, description));
+        }
+        for (min_writes, subtotal) in self.min_writes.iter_mut().zip(&audit.subtotals) {
+            *min_writes = subtotal.write_count.max(*min_writes);
+        }
+        self.audits_after_begin += u64::from(!self.transfers.is_empty());
+        self.audits_after_commit += u64::from(min_writes_at_start.iter().any(|floor| *floor > 0));
+        before != (self.fractured.is_some(), self.stale.is_some())
+    }
+}

@@ -1,0 +1,45 @@
+//! A coordinator embedded in the client node, as in Percolator and XA. It saves a round trip but
+//! crashes with the clients.
+
+use super::clients::Clients;
+use super::machine::Process;
+use super::message::{Message, Timer, TimestampPurpose};
+use super::node::{BankNode, Ctx};
+use super::wal::DurableState;
+use alloc::vec::Vec;
+use shardlab_base::machine::{Context, Input};
+
+impl Clients {
+    pub(super) fn start_local_coordinator(&mut self, state: &DurableState, ctx: Ctx<'_, '_>) {
+        if self.config.coordinator == Some(ctx.id) {
+            self.incarnations.insert(ctx.id, ctx.now);
+            self.local_coordinator
+                .insert(BankNode::new(&self.config.settings, state, ctx.now))
+                .recover(ctx);
+        }
+    }
+
+    /// Forwards an input to the local coordinator, unless it is addressed to a client or auditor.
+    pub(super) fn step_local_coordinator(&mut self, input: &Input<Process>, ctx: Ctx<'_, '_>) {
+        let Some(node) = &mut self.local_coordinator else { return };
+        let input = match input.clone() {
+            Input::Message {
+                message: Message::Timestamp(_, _, TimestampPurpose::Read), ..
+            } => return,
+            Input::Message { from, message } => {
+                Input::Message { from: self.router.observe_sender(from), message }
+            }
+            local_input @ (Input::Timer(Timer::CoordinatorTimeout(_)) | Input::WriteFailed(_)) => {
+                local_input
+            }
+            Input::Timer(_) | Input::Request { .. } => return,
+        };
+        let mut effects = Vec::new();
+        let mut inner = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
+        inner.wall = ctx.wall;
+        node.step(input, &mut inner);
+        for effect in effects {
+            self.router.forward_effect(effect, ctx);
+        }
+    }
+}

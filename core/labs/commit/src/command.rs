@@ -1,0 +1,109 @@
+//! Scenario commands: `pay 30 from 1 to 2`, `relocate 1 to n3`, `audit` and `resolve n2 abort`.
+
+use super::message::{Leg, Request};
+use super::migration::migration_legs;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::text::reader::{ParseResult, Reader};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BankCommand {
+    Pay(Rc<[Leg]>),
+    /// An account and its destination shard index.
+    Relocate(u32, u8),
+    /// Heuristically commits (true) or aborts a shard's prepared transfers.
+    Resolve(bool),
+    Audit,
+}
+
+const MAX_AMOUNT: u64 = 1_000_000;
+
+fn parse_account(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
+    Ok(reader.count("the number of an account, from 1", 1, super::spec::MAX_ACCOUNTS)? as u32 - 1)
+}
+
+fn parse_accounts(reader: &mut Reader<'_, '_>, terminator: &str) -> ParseResult<Vec<u32>> {
+    let mut all = Vec::from([parse_account(reader)?]);
+    while reader.peek().is_some_and(|token| token.raw != terminator) {
+        all.push(parse_account(reader)?);
+    }
+    Ok(all)
+}
+
+/// Parses `30 from 1 to 2 3`. The amount is split evenly among the accounts on each side.
+fn parse_pay(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Leg]>> {
+    let amount = reader.count("how much is paid", 1, MAX_AMOUNT)? as i64;
+    if !reader.accept("from") {
+        return reader.fail(String::from("From where? Such as: pay 30 from 1 to 2"));
+    }
+    let from = parse_accounts(reader, "to")?;
+    if !reader.accept("to") {
+        return reader.fail(String::from("To whom? Such as: pay 30 from 1 to 2"));
+    }
+    let to = parse_accounts(reader, "")?;
+    let mut all: Vec<u32> = from.iter().chain(&to).copied().collect();
+    all.sort();
+    if all.windows(2).any(|pair| pair[0] == pair[1]) {
+        return reader.fail(String::from("Each account is named once."));
+    }
+    let mut legs = Vec::new();
+    for (sign, accounts) in [(-1, from), (1, to)] {
+        let count = accounts.len() as i64;
+        for (index, account) in (0..).zip(accounts) {
+            let remainder = if index == 0 { amount % count } else { 0 };
+            legs.push(Leg::new(account, sign * (amount / count + remainder)));
+        }
+    }
+    Ok(legs.into())
+}
+
+/// Parses `1 to n3`.
+fn parse_relocate(reader: &mut Reader<'_, '_>) -> ParseResult<BankCommand> {
+    let account = parse_account(reader)?;
+    let shard =
+        reader.accept("to").then(|| reader.peek_text().strip_prefix('n')?.parse::<u32>().ok());
+    let Some(index) = shard.flatten().and_then(|number| number.checked_sub(1)) else {
+        return reader.fail(String::from("To which shard? Such as: relocate 1 to n3"));
+    };
+    reader.next_token();
+    Ok(BankCommand::Relocate(account, u8::try_from(index).unwrap_or(u8::MAX)))
+}
+
+/// Parses a command's arguments. Also returns the names of its target nodes.
+pub fn parse(
+    keyword: &str,
+    reader: &mut Reader<'_, '_>,
+) -> ParseResult<(Vec<String>, BankCommand)> {
+    if keyword == "pay" {
+        return Ok((Vec::new(), BankCommand::Pay(parse_pay(reader)?)));
+    }
+    if keyword == "relocate" {
+        return Ok((Vec::new(), parse_relocate(reader)?));
+    }
+    if keyword == "audit" {
+        return Ok((Vec::new(), BankCommand::Audit));
+    }
+    let shard = reader.word("the shard whose doubts are ended, such as n2")?;
+    let commit = match reader.word("how its transfers end: commit or abort")? {
+        "commit" => true,
+        "abort" => false,
+        other => return reader.fail_not_one_of(other, &["commit", "abort"]),
+    };
+    Ok((Vec::from([String::from(shard)]), BankCommand::Resolve(commit)))
+}
+
+impl BankCommand {
+    /// `None` if the command does not apply to this kind of node.
+    #[must_use]
+    pub fn request(&self, is_client: bool) -> Option<Request> {
+        match self {
+            Self::Pay(legs) => is_client.then(|| Request::Transfer(legs.clone())),
+            Self::Relocate(account, to) => {
+                is_client.then(|| Request::Transfer(migration_legs(*account, *to)))
+            }
+            Self::Audit => is_client.then_some(Request::Audit),
+            Self::Resolve(commit) => (!is_client).then_some(Request::Resolve(*commit)),
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! The coordinator's volatile state for a transfer.
+
+use super::message::{Transfer, TransferOutcome, TxnBranch};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+
+/// A shard, its branch, and whether it has voted yes (under Calvin, acknowledged).
+pub type Participant = (NodeId, Rc<TxnBranch>, bool);
+
+#[derive(Clone, Debug)]
+pub struct ActiveTransfer {
+    pub transfer: Rc<Transfer>,
+    pub client: NodeId,
+    pub participants: Vec<Participant>,
+    pub phase: CoordinatorPhase,
+    /// Zero until assigned. Under parallel commits, the highest vote timestamp so far.
+    pub commit_ts: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CoordinatorPhase {
+    /// The transfer may have started before a crash, so only the primary knows its outcome.
+    QueryingPrimary,
+    AwaitingStartTs,
+    Voting,
+    AwaitingCommitTs,
+    /// Waiting for this timestamp to pass.
+    CommitWait(u64),
+    /// The client already has its response.
+    AwaitingAcks,
+    CommittingPrimary,
+    /// Reached only with `Bug::PrimaryLast`.
+    CommittingSecondaries,
+    /// Running the saga step at this index. The flag is set after recovery, when later steps may
+    /// already have run.
+    Executing(usize, bool),
+    /// Undoing the saga step at this index, with the abort reason.
+    Compensating(usize, TransferOutcome),
+}

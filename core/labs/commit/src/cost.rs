@@ -1,0 +1,92 @@
+//! Measured cost per transfer, compared with each protocol's theoretical cost.
+
+use super::Process;
+use super::ledger::GlobalLedger;
+use super::spec::{Protocol, Spec};
+use alloc::string::String;
+use serde::Serialize;
+use shardlab_base::Duration;
+use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_runtime::lab::LabView;
+
+/// Corbett et al., Spanner (OSDI 2012), table 4: participants, then mean and p99 latency in
+/// microseconds.
+pub const SPANNER_LATENCIES: [(u32, [u64; 2]); 5] = [
+    (1, [17_000, 75_000]),
+    (2, [24_500, 87_600]),
+    (5, [31_500, 104_500]),
+    (10, [30_000, 95_600]),
+    (25, [35_500, 100_400]),
+];
+
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct TransferCost {
+    /// The cluster name, or the protocol if unnamed.
+    pub name: String,
+    /// Minimum and maximum participant count of recent transfers.
+    pub shards: (u32, u32),
+    /// Messages and forced writes per committed transfer, including failed attempts.
+    pub counts: [Number; 2],
+    /// Formula and value of each count without conflicts or faults. `None` if transfers vary in
+    /// size or accounts migrate.
+    pub formulas: Option<[(&'static str, u32); 2]>,
+    /// Mean and p99.
+    pub latencies: [Duration; 2],
+}
+
+/// Expected messages and forced writes for `n` participants, `payers` of them debited (`None` if
+/// that varies). An oracle timestamp costs two messages; a coordinator on a shard saves the
+/// messages to that shard.
+fn formulas(spec: &Spec, n: u32, payers: Option<u32>) -> Option<[(&'static str, u32); 2]> {
+    let (uses_oracle, at_first) = (spec.has_oracle(), spec.first_shard_coordinates);
+    let (two_writes_each, one_write_each) = (("2n + 1", 2 * n + 1), ("n + 1", n + 1));
+    Some(match (spec.protocol, uses_oracle, at_first) {
+        (Protocol::TwoPhase, false, true) => [("4n − 4", 4 * n - 4), two_writes_each],
+        (Protocol::TwoPhase, false, false) => [("4n", 4 * n), two_writes_each],
+        (Protocol::TwoPhase, true, true) => [("4n − 2", 4 * n - 2), two_writes_each],
+        (Protocol::TwoPhase, true, false) => [("4n + 2", 4 * n + 2), two_writes_each],
+        (Protocol::Parallel, _, true) => [("3n − 3", 3 * n - 3), ("n", n)],
+        (Protocol::Parallel, _, false) => [("3n", 3 * n), ("n", n)],
+        // Two timestamps, a prewrite per shard, the primary's commit and one message per secondary.
+        (Protocol::Percolator, true, true) => [("3n + 1", 3 * n + 1), one_write_each],
+        (Protocol::Percolator, true, false) => [("3n + 5", 3 * n + 5), one_write_each],
+        (Protocol::Saga, _, true) => [("2n − 2", 2 * n - 2), one_write_each],
+        (Protocol::Saga, _, false) => [("2n", 2 * n), one_write_each],
+        // A request and an acknowledgment per shard. Each payer also sends its read result to the
+        // other shards and the sequencer.
+        (Protocol::Calvin, ..) => match payers? {
+            1 => [("3n", 3 * n), ("1", 1)],
+            payers if payers + 1 == n => [("n² + n", n * n + n), ("1", 1)],
+            _ => return None,
+        },
+        _ => return None,
+    })
+}
+
+impl TransferCost {
+    /// `None` until a transfer has committed.
+    #[must_use]
+    pub fn from_view(view: LabView<'_, Process>) -> Option<Self> {
+        let (spec, metrics) =
+            (view.spec.kind.get::<Process>()?, view.lab_metrics().filter(|it| it.committed() > 0)?);
+        let settings = GlobalLedger::from_cluster(&view.cluster)?.settings;
+        let sizes =
+            metrics.timelines.iter().map(|it| settings.shards_of(&it.transfer.legs).len() as u32);
+        let shards = (sizes.clone().min()?, sizes.max()?);
+        let is_uniform = shards.0 == shards.1 && !metrics.has_migrations();
+        let mut payers =
+            metrics.timelines.iter().map(|it| settings.payers(&it.transfer.legs).len() as u32);
+        let payers = payers.next().filter(|first| payers.all(|it| it == *first));
+        let name = Some(view.cluster.name())
+            .filter(|it| !it.is_empty())
+            .unwrap_or(spec.protocol.keyword());
+        Some(Self {
+            name: name.into(),
+            shards,
+            counts: [metrics.messages, metrics.forced_writes]
+                .map(|all| Number::ratio(fraction_millionths(all, metrics.committed()))),
+            formulas: formulas(spec, shards.0, payers).filter(|_| is_uniform),
+            latencies: [metrics.latency.mean(), metrics.latency.quantile(990)],
+        })
+    }
+}

@@ -1,0 +1,473 @@
+//! Bank invariants: conservation of money, atomicity, truthful responses and isolation.
+
+use super::audit_checker::AuditChecker;
+use super::ledger::{GlobalLedger, NodeState};
+use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
+use super::metrics::BankMetrics;
+use super::serializability::SerializabilityChecker;
+use super::spec::Protocol;
+use super::{Process, keywords};
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
+use shardlab_base::{Duration, NodeId, NodeTable, Time};
+use shardlab_runtime::lab::Invariant;
+use shardlab_runtime::lab::Monitor;
+use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::metric::CommonMetrics;
+
+#[derive(Clone, Debug, Default)]
+struct TransferRecord {
+    legs: Rc<[Leg]>,
+    /// Shards that committed. Saga progress is read from node state instead, because steps can be
+    /// compensated.
+    applied: usize,
+    /// Shards that aborted after preparing.
+    aborted: u32,
+    /// Shards that prepared, have not committed and still remember the transfer.
+    prepared_shards: Vec<NodeId>,
+    /// Shards that lost their prepare in a crash.
+    lost_prepares: Vec<NodeId>,
+    /// Whether the client was told that the transfer committed; `None` if unknown.
+    client_outcome: Option<bool>,
+}
+
+impl TransferRecord {
+    /// Inspects node state, because a lost prepare emits no event.
+    fn detect_lost_prepares(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) {
+        self.lost_prepares
+            .extend(self.prepared_shards.extract_if(.., |it| ledger.has_forgotten(*it, txn)));
+    }
+
+    /// Stops tracking a shard's prepare because it committed or prepared again.
+    fn release(&mut self, shard: NodeId) {
+        self.prepared_shards.retain(|it| *it != shard);
+        self.lost_prepares.retain(|it| *it != shard);
+    }
+}
+
+/// Event sequence number and description of an invariant's first violation.
+pub(super) type FirstViolation = Option<(u32, String)>;
+
+#[derive(Clone, Debug, Default)]
+pub struct BankMonitor {
+    /// Recent transfers of each client, with their attempt numbers.
+    transfers: BTreeMap<u32, VecDeque<(u32, TransferRecord)>>,
+    /// Initial sum of balances and number of accounts.
+    initial_totals: Option<(i64, i64)>,
+    /// Current excess over `initial_totals`, unchanged since `imbalance_event`.
+    imbalance: (i64, i64),
+    imbalance_event: u32,
+    /// Acquisition time of the oldest lock on a running shard, and the event at which it was
+    /// sampled.
+    oldest_lock: (Option<Time>, u32),
+    prepared: u64,
+    applied: u64,
+    responses: u64,
+    partial_commit: FirstViolation,
+    false_response: FirstViolation,
+    overdrawn: FirstViolation,
+    audits: Box<AuditChecker>,
+    serializability: Box<SerializabilityChecker>,
+    /// Serializability does not apply to an account split into shares.
+    has_shares: bool,
+    /// Latest term and leader of each Raft group.
+    leaders: BTreeMap<NodeId, (u32, NodeId)>,
+}
+
+/// Per client. Unfinished attempts are never evicted.
+const MAX_TRACKED_ATTEMPTS: usize = 32;
+/// An older lock counts as leaked.
+const MAX_LOCK_AGE: Duration = Duration::seconds(1);
+
+impl BankMonitor {
+    /// Money created or destroyed, after allowing for transfers in flight.
+    pub(super) fn permanent_imbalance(&self) -> u64 {
+        self.imbalance.0.unsigned_abs()
+    }
+
+    fn record(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> &mut TransferRecord {
+        let attempts = self.transfers.entry(txn.client).or_default();
+        let existing = attempts.iter().rposition(|(attempt, _)| *attempt == txn.attempt);
+        let at = existing.unwrap_or_else(|| {
+            let is_over = |(attempt, _): &(u32, TransferRecord)| {
+                !ledger.is_in_flight(AttemptId { attempt: *attempt, ..txn })
+            };
+            if attempts.len() >= MAX_TRACKED_ATTEMPTS
+                && let Some(over) = attempts.iter().position(is_over)
+            {
+                attempts.remove(over);
+            }
+            attempts.push_back((txn.attempt, TransferRecord::default()));
+            attempts.len() - 1
+        });
+        &mut attempts[at].1
+    }
+
+    fn track_event(
+        &mut self,
+        EventMeta { seq, node, .. }: EventMeta,
+        event: &BankEvent,
+        ledger: &GlobalLedger<'_>,
+    ) -> bool {
+        let audit_violation = self.audits.observe(seq, event, ledger.settings);
+        if !event.is_transfer_event() {
+            return audit_violation;
+        }
+        let shard = ledger.settings.group(node);
+        let record = self.record(event.txn, ledger);
+        match &event.kind {
+            BankEventKind::Requested(transfer) => record.legs = transfer.legs.clone(),
+            // Under Calvin the sequencer's log is authoritative, and a shard may re-execute.
+            BankEventKind::Prepared if ledger.settings.protocol != Protocol::Calvin => {
+                record.release(shard);
+                record.prepared_shards.push(shard);
+            }
+            BankEventKind::Applied(..) => {
+                record.release(shard);
+                record.applied += 1;
+            }
+            BankEventKind::Aborted => record.aborted += 1,
+            BankEventKind::Completed(TransferOutcome::Unknown, _) => return false,
+            BankEventKind::Completed(outcome, _) => {
+                record.client_outcome = Some(*outcome == TransferOutcome::Committed)
+            }
+            _ => {}
+        }
+        record.detect_lost_prepares(event.txn, ledger);
+        let record = record.clone();
+        match event.kind {
+            BankEventKind::Prepared => self.prepared += 1,
+            BankEventKind::Applied(..) => self.applied += 1,
+            BankEventKind::Completed(..) => self.responses += 1,
+            _ => {}
+        }
+        let is_negative = matches!(event.kind, BankEventKind::Applied(_, min_balance) | BankEventKind::Compensated(_, min_balance) if min_balance < 0);
+        let is_oversold =
+            matches!(event.kind, BankEventKind::Applied(..)) && ledger.shared_balance() < 0;
+        let is_first = (is_negative || is_oversold) && self.overdrawn.is_none();
+        if is_first {
+            let description = "took more from an account than there was";
+            self.overdrawn =
+                Some((seq, format!("{} {description}", super::display::txn_name(event.txn))));
+        }
+        self.check_atomicity(seq, event.txn, &record, ledger) || is_first
+    }
+
+    /// Sagas do not guarantee serializability, so anomalies do not trigger `when broken`.
+    fn check_serializability(
+        &mut self,
+        meta: EventMeta,
+        event: &BankEvent,
+        ledger: &GlobalLedger<'_>,
+    ) {
+        let settings = ledger.settings;
+        self.has_shares = settings.protocol.has_shares();
+        let is_participant_event = matches!(
+            event.kind,
+            BankEventKind::Prepared
+                | BankEventKind::Applied(..)
+                | BankEventKind::Aborted
+                | BankEventKind::Compensated(..)
+        );
+        let shard = settings.group(meta.node);
+        if let BankEventKind::BecameLeader(takeover) = &event.kind {
+            let newest = self.leaders.entry(shard).or_insert((0, shard));
+            *newest = (takeover.term, meta.node).max(*newest);
+        }
+        // A deposed leader may emit its events long after its successor has moved on.
+        let is_stale_leader = self.leaders.get(&shard).is_some_and(|newest| newest.1 != meta.node);
+        if !is_participant_event || self.has_shares || is_stale_leader {
+            return;
+        }
+        let legs = self.record(event.txn, ledger).legs.clone();
+        let local_legs: Vec<Leg> =
+            legs.iter().filter(|leg| settings.shard_of(leg) == shard).copied().collect();
+        if !local_legs.is_empty() {
+            self.serializability.observe(meta.seq, event, local_legs, legs.len());
+        }
+    }
+
+    /// Returns true on a first violation of atomicity or of truthful responses.
+    fn check_atomicity(
+        &mut self,
+        seq: u32,
+        txn: AttemptId,
+        record: &TransferRecord,
+        ledger: &GlobalLedger<'_>,
+    ) -> bool {
+        let steps = ledger.applied_saga_legs(txn, &record.legs);
+        let applied = steps.unwrap_or(record.applied);
+        // A finished saga will never run its missing steps.
+        let is_abandoned =
+            steps.is_some_and(|done| done < record.legs.len()) && !ledger.is_in_flight(txn);
+        let mut violated = false;
+        let mut report = |first: &mut FirstViolation, is_broken: bool, description: &str| {
+            if is_broken && first.is_none() {
+                *first = Some((seq, format!("{} {description}", super::display::txn_name(txn))));
+                violated = true;
+            }
+        };
+        let partial_commit = applied > 0 && record.aborted > 0;
+        report(
+            &mut self.partial_commit,
+            partial_commit,
+            "was done by one shard and given up by another",
+        );
+        report(
+            &mut self.partial_commit,
+            is_abandoned && applied > 0,
+            "is half done, and nobody goes on with it",
+        );
+        let lost = record.client_outcome == Some(true) && (record.aborted > 0 || is_abandoned);
+        report(
+            &mut self.false_response,
+            lost,
+            "was committed for its client, and a shard gave it up",
+        );
+        let is_forgotten = !record.lost_prepares.is_empty();
+        let lost_part = is_forgotten && applied > 0;
+        report(
+            &mut self.partial_commit,
+            lost_part,
+            "was done by one shard and forgotten by another",
+        );
+        let lost_commit = is_forgotten && record.client_outcome == Some(true);
+        report(
+            &mut self.false_response,
+            lost_commit,
+            "was committed for its client, and a shard forgot it",
+        );
+        let done = record.client_outcome == Some(false) && applied > 0;
+        report(&mut self.false_response, done, "was aborted for its client, and a shard did it");
+        violated
+    }
+}
+
+impl Monitor<Process> for BankMonitor {
+    fn observe(
+        &mut self,
+        meta: EventMeta,
+        observation: Observation<'_, BankEvent>,
+        cluster: &ClusterView<'_, Process>,
+        _: &mut CommonMetrics,
+    ) -> MonitorResult {
+        if matches!(observation, Observation::WriteCompleted | Observation::Client(_)) {
+            return MonitorResult::default();
+        }
+        let Some(ledger) = &GlobalLedger::from_cluster(cluster) else {
+            return MonitorResult::default();
+        };
+        let violated = match observation {
+            Observation::Lab(event) => self.track_event(meta, event, ledger),
+            Observation::Fault(_) => {
+                let mut all = core::mem::take(&mut self.transfers);
+                let attempts = all.iter_mut().flat_map(|(client, attempts)| {
+                    attempts.iter_mut().map(|(attempt, record)| {
+                        (AttemptId { client: *client, attempt: *attempt }, record)
+                    })
+                });
+                let violated = attempts.fold(false, |violated, (txn, record)| {
+                    record.detect_lost_prepares(txn, ledger);
+                    self.check_atomicity(meta.seq, txn, record, ledger) || violated
+                });
+                self.transfers = all;
+                violated
+            }
+            Observation::WriteCompleted | Observation::Client(_) => false,
+        };
+        if let Observation::Lab(event) = observation {
+            self.check_serializability(meta, event, ledger);
+        }
+        let now = (ledger.eventual_total(), ledger.eventual_account_count());
+        let first = *self.initial_totals.get_or_insert(now);
+        let imbalance = (now.0 - first.0, now.1 - first.1);
+        if imbalance != self.imbalance {
+            (self.imbalance, self.imbalance_event) = (imbalance, meta.seq);
+        }
+        let oldest_lock = |node_state: &NodeState<'_>| {
+            let since =
+                node_state.state.prepared.values().map(|prepared| prepared.prepared_at).min()?;
+            Some(Time(
+                meta.at.0.saturating_sub(cluster.clock(node_state.running_on?).since(since).0),
+            ))
+        };
+        self.oldest_lock = (ledger.nodes.iter().filter_map(oldest_lock).min(), meta.seq);
+        MonitorResult { violated, metrics_changed: false }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum BankInvariant {
+    TotalConserved,
+    Atomic,
+    /// The outcome reported to a client is the actual outcome.
+    TruthfulResponses,
+    NoOverdraft,
+    LocksReleased,
+    /// Every audit sees a consistent snapshot.
+    ConsistentAudits,
+    /// Every audit sees the commits that completed before it began.
+    FreshAudits,
+    Serializable,
+}
+
+const ALL: [BankInvariant; 8] = [
+    BankInvariant::TotalConserved,
+    BankInvariant::Atomic,
+    BankInvariant::TruthfulResponses,
+    BankInvariant::NoOverdraft,
+    BankInvariant::LocksReleased,
+    BankInvariant::ConsistentAudits,
+    BankInvariant::FreshAudits,
+    BankInvariant::Serializable,
+];
+
+type BankCheckInput<'p> = CheckInput<'p, BankMonitor, BankMetrics>;
+
+impl BankInvariant {
+    fn violation(self, input: BankCheckInput<'_>) -> Option<(u32, String)> {
+        let monitor = input.monitor;
+        match self {
+            Self::TotalConserved => {
+                let description = match monitor.imbalance {
+                    (0, 0) => return None,
+                    (0, 1..) => String::from("an account lies on two shards"),
+                    (0, _) => String::from("an account lies on no shard"),
+                    (money @ 1.., _) => format!("{money} too much"),
+                    (money, _) => format!("{} missing", -money),
+                };
+                Some((monitor.imbalance_event, description))
+            }
+            Self::Atomic => monitor.partial_commit.clone(),
+            Self::TruthfulResponses => monitor.false_response.clone(),
+            Self::NoOverdraft => monitor.overdrawn.clone(),
+            Self::ConsistentAudits => monitor.audits.fractured.clone(),
+            Self::FreshAudits => monitor.audits.stale.clone(),
+            Self::Serializable => {
+                let all = [
+                    &monitor.serializability.anomaly,
+                    &monitor.partial_commit,
+                    &monitor.audits.fractured,
+                ];
+                // No serial execution changes the total.
+                all.into_iter()
+                    .flatten()
+                    .min()
+                    .cloned()
+                    .or_else(|| Self::TotalConserved.violation(input))
+            }
+            Self::LocksReleased => {
+                let oldest_lock = monitor
+                    .oldest_lock
+                    .0
+                    .map(|since| input.now.since(since))
+                    .filter(|it| *it > MAX_LOCK_AGE)?;
+                Some((monitor.oldest_lock.1, format!("a lock has been held for {oldest_lock}")))
+            }
+        }
+    }
+}
+
+impl Invariant<Process> for BankInvariant {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        keywords::INVARIANTS
+            .iter()
+            .zip(ALL)
+            .find(|((existing, _), _)| *existing == keyword)
+            .map(|(_, invariant)| invariant)
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        matches!(self, Self::TotalConserved | Self::LocksReleased | Self::Serializable)
+    }
+
+    fn holds(self, input: BankCheckInput<'_>) -> bool {
+        self.violation(input).is_none()
+    }
+
+    fn vacuous_reason(self, input: BankCheckInput<'_>) -> Option<&'static str> {
+        let monitor = input.monitor;
+        match self {
+            Self::TotalConserved | Self::NoOverdraft => {
+                (monitor.applied == 0).then_some("no money was moved")
+            }
+            Self::Atomic => (monitor.applied + monitor.prepared == 0)
+                .then_some("no shard took part in a transfer"),
+            Self::TruthfulResponses => {
+                (monitor.responses == 0).then_some("no client had an answer")
+            }
+            Self::LocksReleased => (monitor.prepared == 0).then_some("no shard ever held a lock"),
+            Self::ConsistentAudits => (monitor.audits.audits_after_begin == 0)
+                .then_some("no audit ended after a transfer had begun"),
+            Self::FreshAudits => {
+                (monitor.audits.audits_after_commit == 0).then_some("no audit came after a commit")
+            }
+            Self::Serializable if monitor.has_shares => {
+                Some("an account in shares has no one balance")
+            }
+            Self::Serializable if monitor.serializability.completed == 0 => {
+                Some("no transfer was done everywhere")
+            }
+            Self::Serializable if monitor.serializability.overflowed => {
+                Some("too many transfers were half done at once to tell")
+            }
+            Self::Serializable => {
+                (monitor.serializability.completed + monitor.audits.audits_after_begin < 2)
+                    .then_some("fewer than two transactions ended")
+            }
+        }
+    }
+
+    fn describe(self, clusters: &[BankCheckInput<'_>], _: &NodeTable) -> String {
+        if let Some((_, description)) = clusters.iter().find_map(|counter| self.violation(*counter))
+        {
+            return description;
+        }
+        let sum = |counter: fn(&BankMonitor) -> u64| {
+            clusters.iter().map(|it| counter(it.monitor)).sum::<u64>()
+        };
+        match self {
+            Self::TotalConserved => {
+                let total: i64 = clusters
+                    .iter()
+                    .filter_map(|counter| Some(counter.monitor.initial_totals?.0))
+                    .sum();
+                format!("{total}, as at first")
+            }
+            Self::Atomic | Self::NoOverdraft => {
+                format!("{} done", pluralize(sum(|monitor| monitor.applied), "part"))
+            }
+            Self::TruthfulResponses => {
+                format!("{} true", pluralize(sum(|monitor| monitor.responses), "answer"))
+            }
+            Self::LocksReleased => {
+                format!("{} taken", pluralize(sum(|monitor| monitor.prepared), "lock"))
+            }
+            Self::ConsistentAudits => {
+                pluralize(sum(|monitor| monitor.audits.audits_after_begin), "audit")
+            }
+            Self::FreshAudits => {
+                pluralize(sum(|monitor| monitor.audits.audits_after_commit), "audit")
+            }
+            Self::Serializable => {
+                format!(
+                    "{} in order",
+                    pluralize(
+                        sum(|monitor| monitor.serializability.completed
+                            + monitor.audits.audits_after_begin),
+                        "transaction"
+                    )
+                )
+            }
+        }
+    }
+
+    fn evidence(self, clusters: &[BankCheckInput<'_>]) -> Vec<u32> {
+        clusters.iter().filter_map(|input| self.violation(*input)).map(|(seq, _)| seq).collect()
+    }
+}

@@ -1,0 +1,495 @@
+//! Transfer metrics: throughput, latency, protocol cost, lock times and recent timelines.
+
+use super::Process;
+use super::auditors::AuditResult;
+use super::escrow::ShareSummary;
+use super::ledger::may_be_partly_visible;
+use super::lock_wait::WaitsForGraph;
+use super::message::{AttemptId, BankEvent, BankEventKind, Takeover, Transfer, TransferOutcome};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::lab::{AttemptOutcome, ClusterView, MetricsCollector};
+use shardlab_runtime::metric::{CommonMetrics, Histogram};
+
+const MAX_TIMELINES: usize = 12;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TransferTimeline {
+    pub transfer: Rc<Transfer>,
+    /// Time, event sequence number, node and kind of each event.
+    pub steps: Vec<(Time, u32, NodeId, BankEventKind)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct HeldLock {
+    since: Time,
+    /// Set once the shard queries the outcome, and backdated to its vote.
+    in_doubt_since: Option<Time>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct PartialTransfer {
+    /// Sum of the balance changes applied so far.
+    net: i64,
+    /// Number of shards whose locks hide the partial state from readers.
+    locks: u32,
+}
+
+impl PartialTransfer {
+    fn is_imbalanced(self) -> bool {
+        self.net != 0 && self.locks == 0
+    }
+}
+
+/// Tracks how long readers would see a wrong total. It is driven by events, so a step that was
+/// logged just before a crash and never reported counts as unapplied until its transfer ends.
+#[derive(Clone, Debug, Default)]
+struct ImbalanceTracker {
+    partials: BTreeMap<AttemptId, PartialTransfer>,
+    /// Number of transfers that are visibly partial.
+    count: u32,
+    since: Time,
+    total: Duration,
+    /// Their combined balance change.
+    net: i64,
+    /// Money created or destroyed. Read from node state, because a lost prepare emits no event.
+    permanent: u64,
+    series: ImbalanceSeries,
+}
+
+/// Peak error of the observed total in each time bucket.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImbalanceSeries {
+    /// Buckets are `2^doublings` milliseconds wide.
+    doublings: u32,
+    pub peaks: Vec<u64>,
+}
+
+impl ImbalanceSeries {
+    const MAX_BUCKETS: u64 = 128;
+
+    #[must_use]
+    pub fn bucket_width(&self) -> Duration {
+        Duration(1_000 << self.doublings)
+    }
+
+    /// Records a constant error from the previous update until `at`.
+    fn extend_to(&mut self, at: Time, delta: u64) {
+        while at.0 / self.bucket_width().0 >= Self::MAX_BUCKETS {
+            self.doublings += 1;
+            self.peaks =
+                self.peaks.chunks(2).map(|two| two.iter().fold(0, |a, b| a.max(*b))).collect();
+        }
+        if let Some(last) = self.peaks.last_mut() {
+            *last = delta.max(*last);
+        }
+        let count = (at.0 / self.bucket_width().0) as usize + 1;
+        self.peaks.resize(count.max(self.peaks.len()), delta);
+    }
+}
+
+impl ImbalanceTracker {
+    fn update(&mut self, txn: AttemptId, at: Time, update: impl FnOnce(&mut PartialTransfer)) {
+        let partial = self.partials.entry(txn).or_default();
+        let visible_delta =
+            |partial: &PartialTransfer| if partial.is_imbalanced() { partial.net } else { 0 };
+        let before = visible_delta(partial);
+        update(partial);
+        let (after, is_over) = (visible_delta(partial), partial.net == 0 && partial.locks == 0);
+        if is_over {
+            self.partials.remove(&txn);
+        }
+        if after != before {
+            self.advance_to(at);
+            self.net += after - before;
+            self.count = self.count + u32::from(after != 0) - u32::from(before != 0);
+        }
+    }
+
+    fn advance_to(&mut self, at: Time) {
+        if at > self.since {
+            self.series.extend_to(at, self.magnitude());
+            (self.total, self.since) = (self.imbalanced_time(at), at);
+        }
+    }
+
+    fn magnitude(&self) -> u64 {
+        self.net.unsigned_abs().max(self.permanent)
+    }
+
+    fn imbalanced_time(&self, now: Time) -> Duration {
+        let is_imbalanced = self.count > 0 || self.permanent > 0;
+        self.total + if is_imbalanced { now.since(self.since) } else { Duration::ZERO }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct BankMetrics {
+    /// Recent transfers, oldest first.
+    pub timelines: VecDeque<TransferTimeline>,
+    /// Latency of committed transfers, including retries.
+    pub(super) latency: Histogram,
+    conflicts: u64,
+    transient_aborts: u64,
+    permanent_aborts: u64,
+    timeouts: u64,
+    misrouted: u64,
+    /// By migration client: whether its current attempt changes the account's shard.
+    movers: BTreeMap<u32, bool>,
+    relocated: u64,
+    pub(super) messages: u64,
+    pub(super) forced_writes: u64,
+    locks: BTreeMap<(AttemptId, NodeId), HeldLock>,
+    lock_time: Histogram,
+    max_lock_time: Duration,
+    max_in_doubt_time: Duration,
+    imbalance: ImbalanceTracker,
+    first_in_doubt_event: Option<u32>,
+    pub last_audit: Option<Rc<AuditResult>>,
+    audit_latency: Histogram,
+    audits_begun: u64,
+    audit_restarts: u64,
+    pub(super) waits_for: WaitsForGraph,
+    shares: BTreeMap<NodeId, ShareSummary>,
+    /// Group and latest term of every replica that has been leader.
+    leaders: BTreeMap<NodeId, (NodeId, u32)>,
+}
+
+impl BankMetrics {
+    /// Commits acknowledged to clients.
+    #[must_use]
+    pub fn committed(&self) -> u64 {
+        self.latency.total()
+    }
+
+    pub(super) fn has_migrations(&self) -> bool {
+        !self.movers.is_empty()
+    }
+
+    #[must_use]
+    pub fn imbalance_series(&self, now: Time) -> ImbalanceSeries {
+        let mut series = self.imbalance.series.clone();
+        series.extend_to(now, self.imbalance.magnitude());
+        series
+    }
+
+    /// Corrects the imbalance from node state, because a crashed or deposed node may not have
+    /// emitted all its events.
+    pub(super) fn reconcile_with_state(
+        &mut self,
+        permanent: u64,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        let at = cluster.now();
+        if !self.imbalance.partials.is_empty() {
+            let is_visible = may_be_partly_visible(cluster);
+            let hidden = |imbalance: &ImbalanceTracker| {
+                imbalance.partials.keys().copied().find(|txn| !is_visible(*txn))
+            };
+            while let Some(txn) = hidden(&self.imbalance) {
+                self.imbalance.update(txn, at, |partial| *partial = PartialTransfer::default());
+            }
+        }
+        if permanent != self.imbalance.permanent {
+            self.imbalance.advance_to(at);
+            self.imbalance.permanent = permanent;
+        }
+    }
+
+    /// Counts attempts, not transfers.
+    #[must_use]
+    pub fn aborted(&self) -> u64 {
+        self.conflicts + self.transient_aborts + self.permanent_aborts + self.misrouted
+    }
+
+    #[must_use]
+    pub fn is_in_doubt(&self, txn: AttemptId, node: NodeId) -> bool {
+        self.locks.get(&(txn, node)).is_some_and(|lock| lock.in_doubt_since.is_some())
+    }
+
+    fn append_to_timeline(&mut self, (node, at, seq): (NodeId, Time, u32), event: &BankEvent) {
+        if let BankEventKind::Requested(transfer) = &event.kind {
+            if self.timelines.len() == MAX_TIMELINES {
+                self.timelines.pop_front();
+            }
+            self.timelines
+                .push_back(TransferTimeline { transfer: transfer.clone(), steps: Vec::new() });
+        }
+        let matching = self.timelines.iter_mut().rev().find(|it| it.transfer.txn == event.txn);
+        // Collapse repeated in-doubt queries into one step.
+        let is_repeat = |timeline: &TransferTimeline| {
+            event.kind == BankEventKind::InDoubt
+                && timeline
+                    .steps
+                    .iter()
+                    .any(|step| step.2 == node && step.3 == BankEventKind::InDoubt)
+        };
+        if let Some(timeline) = matching.filter(|timeline| !is_repeat(timeline)) {
+            timeline.steps.push((at, seq, node, event.kind.clone()));
+        }
+    }
+
+    fn unlock(&mut self, txn: AttemptId, node: NodeId, at: Time) -> bool {
+        let Some(lock) = self.locks.remove(&(txn, node)) else { return false };
+        let lock_time = at.since(lock.since);
+        self.lock_time.add(lock_time);
+        self.max_lock_time = self.max_lock_time.max(lock_time);
+        if let Some(since) = lock.in_doubt_since {
+            self.max_in_doubt_time = self.max_in_doubt_time.max(at.since(since));
+        }
+        true
+    }
+
+    /// Resets a node's locks to `prepared` after a crash or failover, which can lose the events of
+    /// logged lock changes.
+    pub fn resync_locks(&mut self, node: NodeId, prepared: &[AttemptId], at: Time) {
+        self.waits_for.remove_shard(node);
+        let of_node = self.locks.keys().filter(|(_, holder)| *holder == node);
+        let released: Vec<AttemptId> =
+            of_node.map(|(txn, _)| *txn).filter(|txn| !prepared.contains(txn)).collect();
+        for txn in released {
+            self.unlock(txn, node, at);
+        }
+        for txn in prepared {
+            self.locks.entry((*txn, node)).or_insert(HeldLock { since: at, in_doubt_since: None });
+        }
+    }
+
+    /// The node itself or its group; `None` for a superseded leader.
+    fn logical_node(&self, node: NodeId) -> Option<NodeId> {
+        let Some(&(group, term)) = self.leaders.get(&node) else { return Some(node) };
+        self.leaders.values().all(|other| other.0 != group || other.1 <= term).then_some(group)
+    }
+
+    /// Fills in lock events that the previous leader did not emit.
+    fn record_takeover(&mut self, takeover: &Rc<Takeover>, at: Time, seq: u32) {
+        for timeline in &mut self.timelines {
+            let txn = timeline.transfer.txn;
+            let was_locked = self.locks.contains_key(&(txn, takeover.group));
+            if was_locked != takeover.prepared.contains(&txn) {
+                let kind = if was_locked {
+                    BankEventKind::BecameLeader(takeover.clone())
+                } else {
+                    BankEventKind::Prepared
+                };
+                timeline.steps.push((at, seq, takeover.group, kind));
+            }
+        }
+        self.resync_locks(takeover.group, &takeover.prepared, at);
+    }
+
+    /// The largest amount withdrawn from the shared account that some shard has not heard of.
+    #[must_use]
+    pub fn drift(&self) -> u64 {
+        let sold: i64 = self.shares.values().map(|it| it.withdrawn).sum();
+        self.shares
+            .values()
+            .map(|it| sold - it.withdrawn - it.peers_withdrawn)
+            .fold(0, i64::max)
+            .unsigned_abs()
+    }
+
+    fn oversold(&self) -> u64 {
+        self.shares.values().map(|it| it.share + it.net_granted).sum::<i64>().min(0).unsigned_abs()
+    }
+
+    fn record_response(
+        &mut self,
+        outcome: TransferOutcome,
+        latency: Duration,
+        at: Time,
+        common: &mut CommonMetrics,
+    ) {
+        let bucket = common.series.bucket_mut(at);
+        if outcome == TransferOutcome::Committed {
+            self.latency.add(latency);
+            bucket.succeeded += 1;
+            bucket.latency_sum += latency.0;
+            bucket.latency_max = bucket.latency_max.max(latency.0);
+            return;
+        }
+        bucket.failed += 1;
+        match outcome {
+            TransferOutcome::Conflict => self.conflicts += 1,
+            TransferOutcome::Expired
+            | TransferOutcome::CoordinatorRestarted
+            | TransferOutcome::ClockAhead => self.transient_aborts += 1,
+            TransferOutcome::InsufficientFunds | TransferOutcome::AccountMissing => {
+                self.permanent_aborts += 1
+            }
+            TransferOutcome::AccountMoved => self.misrouted += 1,
+            TransferOutcome::Unknown | TransferOutcome::Committed => self.timeouts += 1,
+        }
+    }
+
+    fn longest(
+        &self,
+        now: Time,
+        select: impl Fn(&HeldLock) -> Option<Time>,
+        ended: Duration,
+    ) -> Duration {
+        let active = self.locks.values().filter_map(select).map(|since| now.since(since));
+        active.max().unwrap_or_default().max(ended)
+    }
+}
+
+impl MetricsCollector for BankMetrics {
+    type Event = BankEvent;
+
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        event: &BankEvent,
+        common: &mut CommonMetrics,
+    ) {
+        let txn = event.txn;
+        if !txn.is_migration() {
+            self.messages += u64::from(event.messages);
+            self.forced_writes += u64::from(event.forced_writes);
+        }
+        if let BankEventKind::BecameLeader(takeover) = &event.kind {
+            self.leaders.insert(node, (takeover.group, takeover.term));
+        }
+        let Some(node) = self.logical_node(node) else { return };
+        if event.is_transfer_event() {
+            self.append_to_timeline((node, at, seq), event);
+        }
+        self.waits_for.observe(txn, node, &event.kind);
+        match &event.kind {
+            BankEventKind::Prepared => {
+                self.locks.insert((txn, node), HeldLock { since: at, in_doubt_since: None });
+                self.imbalance.update(txn, at, |partial| partial.locks += 1);
+            }
+            BankEventKind::InDoubt => {
+                if let Some(lock) = self.locks.get_mut(&(txn, node)) {
+                    lock.in_doubt_since = Some(lock.since);
+                }
+                self.first_in_doubt_event = self.first_in_doubt_event.or(Some(seq));
+            }
+            BankEventKind::Applied(delta, _) => {
+                let unlocked = u32::from(self.unlock(txn, node, at));
+                self.imbalance.update(txn, at, |partial| {
+                    partial.net += delta;
+                    partial.locks -= unlocked.min(partial.locks);
+                });
+            }
+            BankEventKind::Aborted => {
+                let unlocked = u32::from(self.unlock(txn, node, at));
+                self.imbalance
+                    .update(txn, at, |partial| partial.locks -= unlocked.min(partial.locks));
+            }
+            BankEventKind::Compensated(delta, _) => {
+                self.imbalance.update(txn, at, |partial| partial.net += delta)
+            }
+            BankEventKind::Requested(it) if txn.is_migration() => {
+                self.movers.insert(txn.client, it.legs.len() > 1);
+            }
+            BankEventKind::Completed(outcome, _) if txn.is_migration() => {
+                let changes_shard = self.movers.get(&txn.client) == Some(&true);
+                self.relocated +=
+                    u64::from(changes_shard && *outcome == TransferOutcome::Committed);
+            }
+            BankEventKind::Completed(outcome, latency) => {
+                self.record_response(*outcome, *latency, at, common)
+            }
+            BankEventKind::AuditStarted => self.audits_begun += 1,
+            BankEventKind::AuditRestarted => self.audit_restarts += 1,
+            BankEventKind::AuditCompleted(audit) => {
+                self.audit_latency.add(audit.latency);
+                self.last_audit = Some(audit.clone());
+            }
+            BankEventKind::ShareChanged(summary) => {
+                let before = self.shares.insert(node, **summary).map_or(0, |it| it.net_granted);
+                self.imbalance
+                    .update(txn, at, |partial| partial.net += before - summary.net_granted);
+            }
+            BankEventKind::BecameLeader(takeover) => self.record_takeover(takeover, at, seq),
+            BankEventKind::AuditFailed
+            | BankEventKind::LockWait(_)
+            | BankEventKind::Sequenced(_) => {}
+            BankEventKind::Requested(_)
+            | BankEventKind::Rejected(_)
+            | BankEventKind::Decided(_)
+            | BankEventKind::HeuristicDecision(_)
+            | BankEventKind::NothingToResolve => {}
+        }
+    }
+
+    fn aggregate<'m>(
+        metric: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        now: Time,
+    ) -> Option<Number> {
+        let sum = |select: fn(&Self) -> u64| -> u64 { clusters.clone().map(select).sum() };
+        let max_of = |select: &dyn Fn(&Self) -> Duration| {
+            Number::time(clusters.clone().map(|one| select(one).0).max().unwrap_or(0))
+        };
+        let committed = sum(Self::committed);
+        let if_committed = |number| (committed > 0).then_some(number);
+        let count_if = |predicate: fn(&Self) -> bool, select| {
+            clusters.clone().any(predicate).then(|| Number::count(sum(select)))
+        };
+        match metric {
+            "audits" => count_if(|it| it.audits_begun > 0, |it| it.audit_latency.total()),
+            "audit-restarts" => count_if(|it| it.audits_begun > 0, |it| it.audit_restarts),
+            "audit-time" => (sum(|it| it.audit_latency.total()) > 0)
+                .then(|| max_of(&|it| it.audit_latency.mean())),
+            "lock-cycles" => {
+                count_if(|it| it.waits_for.cycles.is_some(), |it| it.waits_for.cycles.unwrap_or(0))
+            }
+            "stock-drift" => count_if(|it| !it.shares.is_empty(), Self::drift),
+            "oversold" => count_if(|it| !it.shares.is_empty(), Self::oversold),
+            "relocated" => count_if(Self::has_migrations, |it| it.relocated),
+            "misrouted" => count_if(Self::has_migrations, |it| it.misrouted),
+            "transferred" => Some(Number::count(committed)),
+            "conflicts" => Some(Number::count(sum(|it| it.conflicts))),
+            "failed" => Some(Number::count(sum(|it| it.timeouts))),
+            "retries" => {
+                Some(Number::count(sum(|it| it.conflicts + it.transient_aborts + it.misrouted)))
+            }
+            "throughput" => {
+                let rate = u128::from(committed) * 1_000_000_000_000 / u128::from(now.0.max(1));
+                Some(Number::rate(rate))
+            }
+            "latency" => if_committed(max_of(&|it| it.latency.mean())),
+            "p50" => if_committed(max_of(&|it| it.latency.quantile(500))),
+            "p99" => if_committed(max_of(&|it| it.latency.quantile(990))),
+            "lock-time" => Some(max_of(&|it| it.lock_time.mean())),
+            "longest-lock" => {
+                Some(max_of(&|it| it.longest(now, |lock| Some(lock.since), it.max_lock_time)))
+            }
+            "doubt-time" => Some(max_of(&|it| {
+                it.longest(now, |lock| lock.in_doubt_since, it.max_in_doubt_time)
+            })),
+            "wrong-time" => Some(max_of(&|it| it.imbalance.imbalanced_time(now))),
+            "transfer-messages" => {
+                if_committed(Number::ratio(fraction_millionths(sum(|it| it.messages), committed)))
+            }
+            "transfer-writes" => if_committed(Number::ratio(fraction_millionths(
+                sum(|it| it.forced_writes),
+                committed,
+            ))),
+            _ => None,
+        }
+    }
+
+    fn attempt_outcome(event: &BankEvent) -> Option<AttemptOutcome> {
+        match event.kind {
+            _ if event.txn.is_migration() => None,
+            BankEventKind::Completed(TransferOutcome::Committed, latency) => {
+                Some(AttemptOutcome::Succeeded(latency))
+            }
+            BankEventKind::Completed(..) => Some(AttemptOutcome::Failed),
+            _ => None,
+        }
+    }
+
+    fn evidence(&self, metric: &str, _: &CommonMetrics) -> Option<u32> {
+        self.first_in_doubt_event.filter(|_| metric == "doubt-time")
+    }
+}

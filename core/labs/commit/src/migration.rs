@@ -1,0 +1,163 @@
+//! Online account migration as a two-phase commit, like the final transaction of Spanner's Movedir.
+//!
+//! The source shard prepares first and returns the balance with its vote; the destination then
+//! prepares with that balance. A migration therefore respects locks and can be in doubt like any
+//! transfer, and an audit counts the money once. There is no directory: the source keeps a
+//! forwarding address and redirects clients.
+//!
+//! Invariant: at most one shard holds an account unlocked.
+
+use super::message::{AttemptId, Leg, Message, TransferOutcome, TxnBranch};
+use super::node::{BankNode, Ctx};
+use super::wal::DurableState;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+
+/// Prevents overflow when a planted locking bug doubles the money on each migration. A correct run
+/// never reaches it.
+const MAX_MIGRATED_BALANCE: i64 = 1 << 32;
+
+/// Where the client believes an account to be, or how it migrates. Shards are given by index.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum AccountLocation {
+    #[default]
+    Initial,
+    At(u8),
+    /// Source and destination. If they are equal, the migration only verifies the location.
+    Outgoing(u8, u8),
+    Incoming(u8),
+}
+
+impl Leg {
+    /// `None` unless the account leaves its shard.
+    pub(super) fn destination(&self) -> Option<u8> {
+        match self.location {
+            AccountLocation::Outgoing(from, to) if from != to => Some(to),
+            _ => None,
+        }
+    }
+}
+
+/// An unrouted migration request; `route_legs` fills in the source.
+pub(super) fn migration_legs(account: u32, to: u8) -> Rc<[Leg]> {
+    [Leg { account, delta: 0, location: AccountLocation::Outgoing(to, to) }].into()
+}
+
+pub(super) fn migration_target(legs: &[Leg]) -> Option<u8> {
+    match legs.first()?.location {
+        AccountLocation::Outgoing(_, to) => Some(to),
+        _ => None,
+    }
+}
+
+/// Addresses each leg to its cached shard, and adds the incoming leg of a migration.
+pub(super) fn route_legs(
+    legs: &[Leg],
+    settings: &super::settings::BankSettings,
+    cached_shard: impl Fn(u32) -> Option<u8>,
+) -> Rc<[Leg]> {
+    let mut routed = Vec::new();
+    for leg in legs {
+        let cached_shard = cached_shard(leg.account);
+        let AccountLocation::Outgoing(_, to) = leg.location else {
+            routed.push(Leg {
+                location: cached_shard.map_or(AccountLocation::Initial, AccountLocation::At),
+                ..*leg
+            });
+            continue;
+        };
+        let from = cached_shard.unwrap_or(settings.initial_shard_index(leg.account) as u8);
+        routed.push(Leg { location: AccountLocation::Outgoing(from, to), ..*leg });
+        routed.extend(
+            (from != to).then_some(Leg { location: AccountLocation::Incoming(to), ..*leg }),
+        );
+    }
+    routed.into()
+}
+
+fn with_delta(branch: &TxnBranch, delta: i64) -> Rc<TxnBranch> {
+    Rc::new(TxnBranch {
+        legs: branch.legs.iter().map(|leg| Leg { delta, ..*leg }).collect(),
+        ..branch.clone()
+    })
+}
+
+impl DurableState {
+    /// Applies the balance change, creating an incoming account or removing an outgoing one.
+    pub(super) fn apply_leg(&mut self, leg: &Leg, sign: i64, timestamp: u64) {
+        if let AccountLocation::Incoming(_) = leg.location {
+            self.forwarding.remove(&leg.account);
+            self.accounts.entry(leg.account).or_default();
+        }
+        self.adjust_balance(leg.account, sign * leg.delta, timestamp);
+        if let Some(to) = leg.destination() {
+            // The balance is zero by now, unless a planted bug ignored the lock.
+            self.sum -= self.accounts.remove(&leg.account).map_or(0, |it| it.balance);
+            self.forwarding.insert(leg.account, to);
+        }
+    }
+
+    /// Makes an outgoing leg debit the account's entire balance.
+    pub(super) fn with_migrated_balance(&self, branch: &Rc<TxnBranch>) -> Rc<TxnBranch> {
+        let outgoing = branch.legs.first().filter(|leg| leg.destination().is_some());
+        let account = outgoing.and_then(|leg| self.accounts.get(&leg.account));
+        account.map_or_else(
+            || branch.clone(),
+            |account| {
+                with_delta(
+                    branch,
+                    -account.balance.clamp(-MAX_MIGRATED_BALANCE, MAX_MIGRATED_BALANCE),
+                )
+            },
+        )
+    }
+
+    /// The number of accounts once all committed migrations are applied here.
+    pub(super) fn eventual_account_count(&self, is_committed: impl Fn(AttemptId) -> bool) -> i64 {
+        let committed =
+            self.prepared.iter().filter(|(txn, _)| txn.is_migration() && is_committed(**txn));
+        let gain = |leg: &Leg| match leg.location {
+            AccountLocation::Incoming(_) => 1,
+            _ => -i64::from(leg.destination().is_some()),
+        };
+        let gained: i64 = committed.flat_map(|(_, it)| it.branch.legs.iter()).map(gain).sum();
+        self.accounts.len() as i64 + gained
+    }
+
+    pub(super) fn migrated_balance(&self, txn: AttemptId) -> Option<i64> {
+        let leg = self.prepared.get(&txn)?.branch.legs.first()?;
+        leg.destination().map(|_| -leg.delta)
+    }
+}
+
+impl BankNode {
+    /// Sends clients the forwarding addresses of the branch's migrated accounts.
+    pub(super) fn redirect(&mut self, branch: &TxnBranch, ctx: Ctx<'_, '_>) {
+        for leg in &*branch.legs {
+            if let Some(to) = self.state.forwarding.get(&leg.account).copied() {
+                self.send(
+                    self.settings.clients,
+                    Message::Redirect(branch.txn, leg.account, to),
+                    ctx,
+                );
+            }
+        }
+    }
+
+    /// Copies the source's balance into the destination's branch, then counts the vote.
+    pub(super) fn on_migration_vote(
+        &mut self,
+        from: NodeId,
+        txn: AttemptId,
+        (balance, timestamp): (i64, u64),
+        ctx: Ctx<'_, '_>,
+    ) {
+        if let Some((_, branch, _)) =
+            self.active.get_mut(&txn).and_then(|it| it.participants.get_mut(1))
+        {
+            *branch = with_delta(branch, balance);
+        }
+        self.on_message(from, Message::VoteAt(txn, TransferOutcome::Committed, timestamp), ctx);
+    }
+}

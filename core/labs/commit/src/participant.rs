@@ -1,0 +1,257 @@
+//! The participant role: prepares branches, holds their locks until the decision, and executes saga
+//! steps.
+
+use super::bugs::Bug;
+use super::message::{AttemptId, BankEventKind, Leg, Message, Timer, TransferOutcome, TxnBranch};
+use super::migration::AccountLocation;
+use super::node::{BankNode, Ctx};
+use super::spec::Protocol;
+use super::wal::{PreparedTxn, SagaStepStatus, WalRecord};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+
+impl BankNode {
+    pub(super) fn conflicting_holder(&self, leg: &Leg) -> Option<AttemptId> {
+        let ignores_locks = self.has_bug(Bug::MoveLocked) && leg.destination().is_some();
+        self.state.lock_holder(leg.account).filter(|_| !ignores_locks)
+    }
+
+    pub(super) fn rejection_reason(&self, branch: &TxnBranch) -> Option<TransferOutcome> {
+        let checks_locks = !self.has_bug(Bug::UnlockAtPrepare);
+        for leg in &*branch.legs {
+            if checks_locks && self.conflicting_holder(leg).is_some() {
+                return Some(TransferOutcome::Conflict);
+            }
+            let Some(account) = self.state.accounts.get(&leg.account) else {
+                return match leg.location {
+                    AccountLocation::Incoming(_) => None,
+                    _ if self.state.forwarding.contains_key(&leg.account) => {
+                        Some(TransferOutcome::AccountMoved)
+                    }
+                    _ => Some(TransferOutcome::AccountMissing),
+                };
+            };
+            if branch.start_ts > 0 && account.commit_ts > branch.start_ts {
+                return Some(TransferOutcome::Conflict);
+            }
+            if leg.delta < 0 && account.balance + leg.delta < 0 {
+                return Some(TransferOutcome::InsufficientFunds);
+            }
+        }
+        None
+    }
+
+    pub(super) fn prepare(&mut self, from: NodeId, branch: &Rc<TxnBranch>, ctx: Ctx<'_, '_>) {
+        let txn = branch.txn;
+        if self.state.prepared.contains_key(&txn) {
+            ctx.fence();
+            return self.send_vote(from, txn, TransferOutcome::Committed, ctx);
+        }
+        if self.settings.protocol == Protocol::Parallel && self.state.outcomes.contains_key(&txn) {
+            return self.on_vote_query(from, txn, ctx);
+        }
+        if self.wait_if_locked(from, branch, ctx) {
+            return;
+        }
+        let expired = self.state.has_seen(txn).then_some(TransferOutcome::Expired);
+        if let Some(reason) = expired.or_else(|| self.rejection_reason(branch)) {
+            if self.settings.protocol == Protocol::Parallel {
+                // Other participants act on this no vote, so it must survive a crash.
+                self.log_forced(WalRecord::Aborted(txn, true), ctx);
+            }
+            self.state.mark_seen(txn);
+            if reason == TransferOutcome::AccountMoved {
+                self.redirect(branch, ctx);
+            }
+            self.send_vote(from, txn, reason, ctx);
+            return self.emit(txn, BankEventKind::Rejected(reason), ctx);
+        }
+        let (branch, timestamp) =
+            (self.state.with_migrated_balance(branch), self.prepare_timestamp(ctx.wall));
+        let prepared = WalRecord::Prepared(PreparedTxn {
+            branch,
+            prepared_at: ctx.now,
+            min_commit_ts: timestamp,
+        });
+        if self.has_bug(Bug::PrepareUnlogged) {
+            self.state.apply(&prepared);
+        } else {
+            self.log_forced(prepared, ctx);
+        }
+        ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout.scaled(200));
+        self.send_vote(from, txn, TransferOutcome::Committed, ctx);
+        self.emit(txn, BankEventKind::Prepared, ctx);
+    }
+
+    /// Whether other nodes may query this shard for the outcome.
+    fn keeps_outcome(&self, branch: &TxnBranch, ctx: Ctx<'_, '_>) -> bool {
+        match self.settings.protocol {
+            Protocol::Parallel | Protocol::Calvin => true,
+            Protocol::Percolator => branch.decider == ctx.id,
+            _ => false,
+        }
+    }
+
+    pub(super) fn on_decision(
+        &mut self,
+        from: NodeId,
+        txn: AttemptId,
+        (commit, timestamp): (bool, u64),
+        ctx: Ctx<'_, '_>,
+    ) {
+        let finished = self.finish_branch(txn, (commit, timestamp), ctx);
+        let was_prepared = finished.is_some();
+        if commit && !was_prepared {
+            ctx.fence();
+        } else if !was_prepared {
+            // The abort may have overtaken the prepare, which must then be rejected.
+            self.state.mark_seen(txn);
+        }
+        let needs_ack = match self.settings.protocol {
+            Protocol::Parallel => false,
+            Protocol::Percolator => {
+                self.state.outcomes.contains_key(&txn) || self.has_bug(Bug::PrimaryLast)
+            }
+            _ => true,
+        };
+        if commit && needs_ack {
+            // A primary may have aborted in the meantime.
+            let committed = was_prepared || self.state.outcomes.get(&txn) != Some(&None);
+            self.send(from, Message::Ack(txn, committed), ctx);
+        }
+        if let Some(kind) = finished {
+            self.emit(txn, kind, ctx);
+        }
+    }
+
+    /// Commits or aborts a prepared branch. Returns the event to emit, or `None` if it was not
+    /// prepared.
+    pub(super) fn finish_branch(
+        &mut self,
+        txn: AttemptId,
+        (commit, timestamp): (bool, u64),
+        ctx: Ctx<'_, '_>,
+    ) -> Option<BankEventKind> {
+        let branch = self.state.prepared.get(&txn)?.branch.clone();
+        ctx.cancel_timer(Timer::InDoubt(txn));
+        self.recovery_votes.remove(&txn);
+        self.schedule_wakeup(ctx);
+        let keeps_outcome = self.keeps_outcome(&branch, ctx);
+        if !commit {
+            self.log_unforced(WalRecord::Aborted(txn, keeps_outcome), ctx);
+            return Some(BankEventKind::Aborted);
+        }
+        let applied = WalRecord::Committed(txn, timestamp, keeps_outcome);
+        let is_secondary = self.settings.protocol == Protocol::Percolator && !keeps_outcome;
+        if is_secondary || matches!(self.settings.protocol, Protocol::Parallel | Protocol::Calvin) {
+            // No forced write is needed: the prepare record stands until this one is durable.
+            self.log_unforced(applied, ctx);
+        } else {
+            self.log_forced(applied, ctx);
+        }
+        let delta = branch.legs.iter().map(|leg| leg.delta).sum();
+        Some(BankEventKind::Applied(delta, self.state.min_balance(&branch.legs)))
+    }
+
+    /// Queries the outcome, or aborts if this shard is the Percolator primary.
+    pub(super) fn on_in_doubt_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+        let Some(branch) = self.state.prepared.get(&txn).map(|it| it.branch.clone()) else {
+            return;
+        };
+        if self.settings.protocol == Protocol::Parallel {
+            return self.query_participants(&branch, ctx);
+        }
+        if self.settings.protocol == Protocol::Calvin {
+            ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout);
+            self.request_missing_reads(txn, ctx);
+            return self.emit(txn, BankEventKind::InDoubt, ctx);
+        }
+        if self.keeps_outcome(&branch, ctx) {
+            if let Some(kind) = self.finish_branch(txn, (false, 0), ctx) {
+                self.emit(txn, kind, ctx);
+            }
+            return;
+        }
+        ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout);
+        self.send(branch.decider, Message::QueryOutcome(txn), ctx);
+        self.emit(txn, BankEventKind::InDoubt, ctx);
+    }
+
+    /// Applies an operator's decision to all prepared branches, which may violate atomicity.
+    pub(super) fn resolve_heuristically(&mut self, commit: bool, ctx: Ctx<'_, '_>) {
+        let txns: Vec<AttemptId> = self.state.prepared.keys().copied().collect();
+        if txns.is_empty() {
+            return self.emit(AttemptId::NONE, BankEventKind::NothingToResolve, ctx);
+        }
+        let mut finished = Vec::new();
+        self.begin_batch();
+        for txn in txns {
+            self.emit(txn, BankEventKind::HeuristicDecision(commit), ctx);
+            finished.extend(self.finish_branch(txn, (commit, 0), ctx).map(|kind| (txn, kind)));
+        }
+        self.end_batch(ctx);
+        for (txn, kind) in finished {
+            self.emit(txn, kind, ctx);
+        }
+    }
+
+    /// Commits a saga step immediately. Idempotent.
+    pub(super) fn execute_step(&mut self, from: NodeId, branch: &Rc<TxnBranch>, ctx: Ctx<'_, '_>) {
+        let txn = branch.txn;
+        match self.state.saga_steps.get(&branch.step_id()) {
+            Some(SagaStepStatus::Applied) => {
+                ctx.fence();
+                return self.send(
+                    from,
+                    Message::StepResult(branch.step_id(), TransferOutcome::Committed),
+                    ctx,
+                );
+            }
+            Some(SagaStepStatus::Compensated) => {
+                ctx.fence();
+                return self.send(
+                    from,
+                    Message::StepResult(branch.step_id(), TransferOutcome::Expired),
+                    ctx,
+                );
+            }
+            None => {}
+        }
+        if let Some(reason) = self.rejection_reason(branch) {
+            // Log the rejection, or a duplicate could succeed once funds arrive.
+            self.log_forced(WalRecord::StepCompensated(branch.clone()), ctx);
+            self.send(from, Message::StepResult(branch.step_id(), reason), ctx);
+            return self.emit(txn, BankEventKind::Rejected(reason), ctx);
+        }
+        self.log_forced(WalRecord::StepApplied(branch.clone()), ctx);
+        self.send(from, Message::StepResult(branch.step_id(), TransferOutcome::Committed), ctx);
+        let delta = branch.legs.iter().map(|leg| leg.delta).sum();
+        self.emit(txn, BankEventKind::Applied(delta, self.state.min_balance(&branch.legs)), ctx);
+    }
+
+    /// Undoes a saga step, or bars it if it has not run. Idempotent.
+    pub(super) fn compensate_step(
+        &mut self,
+        from: NodeId,
+        branch: &Rc<TxnBranch>,
+        ctx: Ctx<'_, '_>,
+    ) {
+        let txn = branch.txn;
+        let status = self.state.saga_steps.get(&branch.step_id()).copied();
+        if status == Some(SagaStepStatus::Compensated) && !self.has_bug(Bug::UndoTwice) {
+            ctx.fence();
+            return self.send(from, Message::Compensated(branch.step_id()), ctx);
+        }
+        self.log_forced(WalRecord::StepCompensated(branch.clone()), ctx);
+        self.send(from, Message::Compensated(branch.step_id()), ctx);
+        if status.is_some() {
+            let delta: i64 = branch.legs.iter().map(|leg| leg.delta).sum();
+            self.emit(
+                txn,
+                BankEventKind::Compensated(-delta, self.state.min_balance(&branch.legs)),
+                ctx,
+            );
+        }
+    }
+}

@@ -1,0 +1,10 @@
+//! Read-cost attribution. This lab has no key-value reads, so no message counts.
+
+use super::{BankEvent, Message, Process};
+use shardlab_runtime::lab::{MessageRole, ReadAttribution};
+
+impl ReadAttribution<BankEvent> for Process {
+    fn message_role(_: &Message) -> MessageRole {
+        MessageRole::Other
+    }
+}

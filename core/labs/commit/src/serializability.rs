@@ -1,0 +1,343 @@
+//! Online serializability checker. It uses only the order in which shards read and write accounts,
+//! not locks or timestamps.
+//!
+//! A transfer reads every account that it writes, so all dependencies are on an account's last
+//! writer. Three anomalies remain (Adya, 1999):
+//!
+//! - Lost update: an account changes between a shard's prepare and its commit.
+//! - G1a: a saga step is compensated after another transfer has read it.
+//! - G1c: a transfer precedes another on one account and follows it on another.
+//!
+//! Only a partly applied transfer can close a cycle, so the checker keeps the transitive successors
+//! of those instead of a full graph. Events lost in a crash can hide an anomaly but never cause a
+//! false one.
+
+use super::display::txn_name;
+use super::invariants::FirstViolation;
+use super::message::{AttemptId, BankEvent, BankEventKind, Leg};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// Beyond this limit the check is inconclusive.
+const MAX_PARTIAL_TRANSFERS: usize = 256;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Successor {
+    /// The current version of an account.
+    Account(u32),
+    /// Another partly applied transfer.
+    Transfer(AttemptId),
+}
+
+#[derive(Clone, Debug, Default)]
+struct PartialTxn {
+    applied_legs: usize,
+    /// Each with the step number and transfer that created the dependency.
+    successors: BTreeMap<Successor, (u64, AttemptId)>,
+    /// The first fully applied transfer that depends on this one.
+    committed_successor: Option<AttemptId>,
+    /// Reported only if this transfer completes.
+    pending_anomaly: Option<String>,
+}
+
+#[derive(Clone, Debug)]
+struct PreparedRead {
+    txn: AttemptId,
+    account: u32,
+    overwritten_by: Option<AttemptId>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct SerializabilityChecker {
+    reads: Vec<PreparedRead>,
+    partials: BTreeMap<AttemptId, PartialTxn>,
+    /// Logical clock: the number of branches applied.
+    steps: u64,
+    pub(super) completed: u64,
+    pub(super) overflowed: bool,
+    pub(super) anomaly: FirstViolation,
+}
+
+impl SerializabilityChecker {
+    pub(super) fn observe(
+        &mut self,
+        seq: u32,
+        event: &BankEvent,
+        mut local_legs: Vec<Leg>,
+        leg_count: usize,
+    ) {
+        let txn = event.txn;
+        // A migration changes no balance.
+        if txn.is_migration() || self.overflowed || self.anomaly.is_some() {
+            return;
+        }
+        // A saga may debit and credit one shard in separate steps.
+        if let BankEventKind::Applied(delta, _) = event.kind {
+            retain_step_legs(&mut local_legs, delta);
+        } else if let BankEventKind::Compensated(delta, _) = event.kind {
+            retain_step_legs(&mut local_legs, -delta);
+        }
+        let accounts: Vec<u32> = local_legs.iter().map(|leg| leg.account).collect();
+        let anomaly = match event.kind {
+            BankEventKind::Prepared => {
+                self.reads.extend(accounts.iter().map(|it| PreparedRead {
+                    txn,
+                    account: *it,
+                    overwritten_by: None,
+                }));
+                None
+            }
+            BankEventKind::Aborted => {
+                self.reads.retain(|it| it.txn != txn || !accounts.contains(&it.account));
+                None
+            }
+            BankEventKind::Applied(..) => self
+                .check_lost_update(txn, &accounts)
+                .or_else(|| self.apply(txn, &accounts, leg_count)),
+            BankEventKind::Compensated(..) => self.undo(txn, &accounts),
+            _ => None,
+        };
+        self.overflowed = self.partials.len() > MAX_PARTIAL_TRANSFERS;
+        self.anomaly = anomaly.map(|description| (seq, description));
+    }
+
+    fn check_lost_update(&mut self, txn: AttemptId, accounts: &[u32]) -> Option<String> {
+        let mut lost = None;
+        self.reads.retain_mut(|read| {
+            if !accounts.contains(&read.account) {
+                return true;
+            }
+            if read.txn == txn {
+                lost = lost.or(read.overwritten_by.map(|other| (other, read.account)));
+            }
+            read.overwritten_by.get_or_insert(txn);
+            read.txn != txn
+        });
+        let (other, account) = lost?;
+        let (current, other, account) = (txn_name(txn), txn_name(other), account + 1);
+        Some(format!(
+            "{current} went by a balance of account {account} that {other} had replaced (lost update)"
+        ))
+    }
+
+    /// Records a write, making `txn` a successor of everything that precedes these accounts.
+    fn apply(&mut self, txn: AttemptId, accounts: &[u32], leg_count: usize) -> Option<String> {
+        let mut current = self.partials.remove(&txn).unwrap_or_default();
+        self.steps += 1;
+        let step = (self.steps, txn);
+        for account in accounts {
+            let before = current.successors.insert(Successor::Account(*account), step);
+            if let Some((_, other)) = before.filter(|it| it.1 != txn) {
+                let (ours, other, account) = (txn_name(txn), txn_name(other), account + 1);
+                let description =
+                    format!("{ours} came before {other}, and after it on account {account} (G1c)");
+                current.pending_anomaly.get_or_insert(description);
+            }
+        }
+        current.applied_legs += accounts.len();
+        let is_complete = current.applied_legs >= leg_count;
+        for (other_txn, other) in self.partials.iter_mut() {
+            let on_account = |it: &u32| other.successors.contains_key(&Successor::Account(*it));
+            let is_on_account = accounts.iter().any(on_account);
+            if other.successors.remove(&Successor::Transfer(txn)).is_none() && !is_on_account {
+                continue;
+            }
+            for (successor, origin) in current.successors.iter() {
+                let first = other.successors.entry(*successor).or_insert(*origin);
+                if first.1 != *other_txn {
+                    *first = (*origin).min(*first);
+                }
+            }
+            if is_complete {
+                other.committed_successor.get_or_insert(txn);
+            } else {
+                other.successors.insert(Successor::Transfer(txn), step);
+            }
+        }
+        if is_complete {
+            self.completed += 1;
+            return current.pending_anomaly;
+        }
+        self.partials.insert(txn, current);
+        None
+    }
+
+    /// Records a compensation and checks for aborted reads.
+    fn undo(&mut self, txn: AttemptId, accounts: &[u32]) -> Option<String> {
+        let mut current = self.partials.remove(&txn)?;
+        let dirty = |other| {
+            format!(
+                "{} built on a step of {} that was taken back (G1a)",
+                txn_name(other),
+                txn_name(txn)
+            )
+        };
+        if let Some(other) = current.committed_successor {
+            return Some(dirty(other));
+        }
+        for (other, partial) in self.partials.iter_mut() {
+            if current.successors.contains_key(&Successor::Transfer(*other)) {
+                partial.pending_anomaly.get_or_insert_with(|| dirty(*other));
+            }
+            partial.successors.retain(|_, origin| origin.1 != txn);
+        }
+        let is_undone =
+            |successor: &Successor| accounts.iter().any(|it| *successor == Successor::Account(*it));
+        current.successors.retain(|successor, origin| origin.1 == txn && !is_undone(successor));
+        current.applied_legs = current.applied_legs.saturating_sub(accounts.len());
+        if current.applied_legs > 0 {
+            self.partials.insert(txn, current);
+        }
+        None
+    }
+}
+
+/// Keeps the legs that sum to `delta`: all of them, or else those with its sign.
+fn retain_step_legs(legs: &mut Vec<Leg>, delta: i64) {
+    if legs.iter().map(|leg| leg.delta).sum::<i64>() != delta {
+        legs.retain(|leg| (leg.delta < 0) == (delta < 0));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_base::Rng;
+    use shardlab_check::isolation::{self, MicroOp, Transaction, TxnHistory, TxnOutcome};
+    use shardlab_check::{ABSENT, OPEN};
+
+    const ACCOUNTS: u64 = 5;
+
+    /// The history checker is an independent oracle that builds the full dependency graph.
+    #[test]
+    fn agrees_with_history_checker() {
+        let mut verdicts = [0; 2];
+        for seed in 0..3_000 {
+            let mut rng = Rng::derive(seed, 0x7365);
+            // Per transfer: the accounts yet to write, and whether each has been read.
+            let mut remaining: Vec<Vec<(u32, bool)>> = Vec::new();
+            for _ in 0..rng.between(2, 5) {
+                let first = rng.below(ACCOUNTS);
+                let accounts = (first..first + rng.between(1, 3)).map(|it| (it % ACCOUNTS) as u32);
+                remaining.push(accounts.map(|it| (it, false)).collect());
+            }
+            let sizes: Vec<usize> = remaining.iter().map(Vec::len).collect();
+            let (mut checker, mut history) =
+                (SerializabilityChecker::default(), TxnHistory::default());
+            for index in 0..remaining.len() as u32 {
+                let client = history.symbols.intern(&format!("c{index}"));
+                let (back, outcome, accesses) = (OPEN, TxnOutcome::Committed, Vec::new());
+                history.transactions.push(Transaction {
+                    client,
+                    call_time: index,
+                    return_time: back,
+                    outcome,
+                    accesses,
+                    display_id: index,
+                });
+            }
+            let mut values = [ABSENT; ACCOUNTS as usize];
+            while remaining.iter().any(|it| !it.is_empty()) {
+                let txn_index = rng.below(remaining.len() as u64) as usize;
+                let at = rng.below(remaining[txn_index].len().max(1) as u64) as usize;
+                // Usually write right after reading, so that lost updates do not mask cycles.
+                for _ in 0..1 + u32::from(rng.below(8) > 0) {
+                    let Some((account, is_read)) = remaining[txn_index].get(at).copied() else {
+                        break;
+                    };
+                    let key = history.symbols.intern(&format!("a{account}"));
+                    let value = &mut values[account as usize];
+                    let (kind, access) = if is_read {
+                        *value = history.symbols.intern(&format!("v{txn_index}"));
+                        remaining[txn_index].remove(at);
+                        (BankEventKind::Applied(1, 0), MicroOp::Write(key, *value))
+                    } else {
+                        remaining[txn_index][at].1 = true;
+                        (BankEventKind::Prepared, MicroOp::ReadRegister(key, *value))
+                    };
+                    history.transactions[txn_index].accesses.push(access);
+                    let event = BankEvent::without_cost(
+                        AttemptId { client: txn_index as u32, attempt: 1 },
+                        kind,
+                    );
+                    checker.observe(0, &event, Vec::from([Leg::new(account, 1)]), sizes[txn_index]);
+                    if is_read {
+                        break;
+                    }
+                }
+            }
+            let is_serial = isolation::check(&history).allows("serializable");
+            assert_eq!(checker.anomaly.is_none(), is_serial, "{seed}: {:?}", checker.anomaly);
+            verdicts[usize::from(is_serial)] += 1;
+        }
+        assert!(verdicts.iter().all(|count| *count > 500), "{verdicts:?}");
+    }
+
+    #[test]
+    fn agrees_with_history_checker_on_compensated_sagas() {
+        let mut verdicts = [0; 2];
+        for seed in 0..3_000 {
+            let mut rng = Rng::derive(seed, 0x7361);
+            let (mut checker, mut history) =
+                (SerializabilityChecker::default(), TxnHistory::default());
+            // Per saga: its account count and its steps in reverse order; true marks a
+            // compensation.
+            let mut sagas: Vec<(usize, Vec<(u32, bool)>)> = Vec::new();
+            for index in 0..rng.between(2, 5) as u32 {
+                let (first, size) = (rng.below(ACCOUNTS), rng.between(2, 3));
+                let (stride, is_refused) = (rng.between(1, ACCOUNTS - 1), rng.below(3) == 0);
+                let accounts = (0..size - u64::from(is_refused))
+                    .map(|at| ((first + at * stride) % ACCOUNTS) as u32);
+                let back = accounts.clone().filter(|_| is_refused).map(|it| (it, true));
+                sagas.push((
+                    size as usize,
+                    back.chain(accounts.rev().map(|it| (it, false))).collect(),
+                ));
+                let outcome = if is_refused { TxnOutcome::Aborted } else { TxnOutcome::Committed };
+                let (client, accesses) = (history.symbols.intern(&format!("c{index}")), Vec::new());
+                history.transactions.push(Transaction {
+                    client,
+                    call_time: index,
+                    return_time: OPEN,
+                    outcome,
+                    accesses,
+                    display_id: index,
+                });
+            }
+            let mut versions: [Vec<_>; ACCOUNTS as usize] = Default::default();
+            while sagas.iter().any(|it| !it.1.is_empty()) {
+                let txn_index = rng.below(sagas.len() as u64) as usize;
+                let Some((account, is_compensation)) = sagas[txn_index].1.pop() else { continue };
+                let [key, value] = [format!("a{account}"), format!("v{txn_index}")]
+                    .map(|it| history.symbols.intern(&it));
+                let versions = &mut versions[account as usize];
+                if is_compensation {
+                    versions.retain(|it| *it != value);
+                } else {
+                    let found =
+                        MicroOp::ReadRegister(key, versions.last().copied().unwrap_or(ABSENT));
+                    history.transactions[txn_index]
+                        .accesses
+                        .extend([found, MicroOp::Write(key, value)]);
+                    versions.push(value);
+                }
+                let kind = if is_compensation {
+                    BankEventKind::Compensated(-1, 0)
+                } else {
+                    BankEventKind::Applied(1, 0)
+                };
+                let event = BankEvent::without_cost(
+                    AttemptId { client: txn_index as u32, attempt: 1 },
+                    kind,
+                );
+                checker.observe(0, &event, Vec::from([Leg::new(account, 1)]), sagas[txn_index].0);
+            }
+            let is_serial = isolation::check(&history).allows("serializable");
+            assert_eq!(checker.anomaly.is_none(), is_serial, "{seed}: {:?}", checker.anomaly);
+            verdicts[usize::from(is_serial)] += 1;
+        }
+        assert!(verdicts.iter().all(|count| *count > 500), "{verdicts:?}");
+    }
+}

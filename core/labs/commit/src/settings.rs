@@ -1,0 +1,86 @@
+//! Static configuration shared by all nodes of a bank.
+
+use super::bugs::Bug;
+use super::clock::TimestampSource;
+use super::lock_wait::LockPolicy;
+use super::message::Leg;
+use super::migration::AccountLocation;
+use super::spec::Protocol;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId};
+
+#[derive(Clone, Debug)]
+pub struct BankSettings {
+    pub protocol: Protocol,
+    /// Accounts are initially assigned to these round-robin.
+    pub shards: Rc<[NodeId]>,
+    pub oracle: Option<NodeId>,
+    pub clock: TimestampSource,
+    pub locking: LockPolicy,
+    /// Replicas of each Raft group; empty without replication.
+    pub groups: Vec<Vec<NodeId>>,
+    /// The node that hosts all clients.
+    pub clients: NodeId,
+    /// Initial balance of account 1.
+    pub stock: i64,
+    /// Initial sum of all balances.
+    pub total: i64,
+    pub timeout: Duration,
+    pub bugs: Rc<[Bug]>,
+}
+
+impl BankSettings {
+    pub(super) fn initial_shard_index(&self, account: u32) -> usize {
+        account as usize % self.shards.len()
+    }
+
+    #[must_use]
+    pub fn initial_shard(&self, account: u32) -> NodeId {
+        self.shards[self.initial_shard_index(account)]
+    }
+
+    #[must_use]
+    pub fn shard_of(&self, leg: &Leg) -> NodeId {
+        match leg.location {
+            AccountLocation::Initial => self.initial_shard(leg.account),
+            AccountLocation::At(index)
+            | AccountLocation::Outgoing(index, _)
+            | AccountLocation::Incoming(index) => {
+                self.shards[usize::from(index) % self.shards.len()]
+            }
+        }
+    }
+
+    /// The debited shards.
+    #[must_use]
+    pub fn payers(&self, legs: &[Leg]) -> Vec<NodeId> {
+        let debits: Vec<Leg> = legs.iter().filter(|leg| leg.delta < 0).copied().collect();
+        self.shards_of(&debits)
+    }
+
+    /// The participants, in leg order.
+    #[must_use]
+    pub fn shards_of(&self, legs: &[Leg]) -> Vec<NodeId> {
+        let mut shards = Vec::new();
+        // The shared account is debited on the shard of the credited account.
+        for leg in legs.iter().skip(usize::from(self.protocol.has_shares())) {
+            let shard = self.shard_of(leg);
+            if !shards.contains(&shard) {
+                shards.push(shard);
+            }
+        }
+        shards
+    }
+
+    #[must_use]
+    pub fn replicas(&self, node: NodeId) -> Option<&[NodeId]> {
+        self.groups.iter().map(Vec::as_slice).find(|group| group.contains(&node))
+    }
+
+    /// The address of a node's group: its first replica, or the node itself if unreplicated.
+    #[must_use]
+    pub fn group(&self, node: NodeId) -> NodeId {
+        self.replicas(node).map_or(node, |replicas| replicas[0])
+    }
+}

@@ -1,0 +1,334 @@
+//! A node's durable state and its write-ahead log. The in-memory and on-disk copies apply the same
+//! records.
+
+use super::escrow::{PeerCounters, SHARED_ACCOUNT};
+use super::message::{AttemptId, Leg, SagaStepId, Transfer, TransferOutcome, TxnBranch};
+use super::sequencer::SequencedTransfer;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use shardlab_base::{NodeId, Time};
+
+/// Modeled fixed overhead of a record or message.
+pub(super) const HEADER_BYTES: u64 = 32;
+/// Modeled size of an account ID with an amount.
+pub(super) const ACCOUNT_BYTES: u64 = 12;
+/// Commits retained per shard for snapshot reads.
+const MAX_VERSIONS: usize = 512;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Account {
+    pub balance: i64,
+    /// Timestamp of the last write; 0 if the protocol uses none.
+    pub commit_ts: u64,
+}
+
+/// A prepared branch, which holds locks on its accounts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PreparedTxn {
+    pub branch: Rc<TxnBranch>,
+    /// Measured on the shard's clock.
+    pub prepared_at: Time,
+    /// Nonzero only for parallel commits with hybrid clocks.
+    pub min_commit_ts: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SagaStepStatus {
+    Applied,
+    /// Also marks a step that never ran, so that a delayed request cannot apply it.
+    Compensated,
+}
+
+/// The coordinator's record of an unfinished saga.
+#[derive(Clone, Debug)]
+pub struct SagaState {
+    pub client: NodeId,
+    pub transfer: Rc<Transfer>,
+    /// Once aborted: the first step to compensate, and the reason.
+    pub compensation: Option<(usize, TransferOutcome)>,
+}
+
+/// State recovered after a crash, for every role a node can play.
+#[derive(Clone, Debug, Default)]
+pub struct DurableState {
+    pub accounts: BTreeMap<u32, Account>,
+    /// Destination shard index of each account that migrated away.
+    pub forwarding: BTreeMap<u32, u8>,
+    /// Sum of the balances in `accounts`.
+    pub sum: i64,
+    pub prepared: BTreeMap<AttemptId, PreparedTxn>,
+    /// By client. Prepares for this attempt or an earlier one are rejected as stale.
+    pub last_seen_attempt: BTreeMap<u32, u32>,
+    /// Outcomes that other nodes may query: the commit timestamp, or `None` if aborted.
+    pub outcomes: BTreeMap<AttemptId, Option<u64>>,
+    /// One entry for each account that a step touches.
+    pub saga_steps: BTreeMap<SagaStepId, SagaStepStatus>,
+    /// Coordinator: the participants yet to acknowledge, and the commit timestamp.
+    pub unacked_commits: BTreeMap<AttemptId, (Rc<[NodeId]>, u64)>,
+    /// Coordinator: unfinished sagas.
+    pub sagas: BTreeMap<AttemptId, SagaState>,
+    /// Coordinator: deduplicates requests, by client.
+    pub last_begun_attempt: BTreeMap<u32, u32>,
+    /// Upper bound on all timestamps issued, read at or committed here. Under Calvin, the last
+    /// known sequence number.
+    pub max_timestamp: u64,
+    pub write_count: u64,
+    /// Timestamp and change to `sum` of each recent commit.
+    pub versions: VecDeque<(u64, i64)>,
+    /// Highest timestamp evicted from `versions`.
+    pub gc_horizon: u64,
+    /// Sequencer: transfers not yet acknowledged by all participants.
+    pub sequenced: BTreeMap<AttemptId, Rc<SequencedTransfer>>,
+    /// Sequencer: the last sequence number assigned to each shard.
+    pub last_sequence: BTreeMap<NodeId, u64>,
+    /// Calvin shard: unfinished transfers in sequence order.
+    pub queue: Vec<Rc<SequencedTransfer>>,
+    /// Total withdrawn from the shared account on this shard.
+    pub withdrawn: i64,
+    pub peers: BTreeMap<NodeId, PeerCounters>,
+    pub next_lsn: u64,
+}
+
+/// A log sequence number (LSN) and its record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WalEntry(pub u64, pub WalRecord);
+
+/// A leader writes each LSN once, so within a Raft term the LSN identifies the record.
+impl Hash for WalEntry {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.0);
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum WalRecord {
+    Prepared(PreparedTxn),
+    /// A participant committed: the timestamp, and whether to keep the outcome for queries.
+    Committed(AttemptId, u64, bool),
+    /// A participant aborted, or will never prepare. The flag keeps the outcome for queries.
+    Aborted(AttemptId, bool),
+    StepApplied(Rc<TxnBranch>),
+    /// A saga step was compensated, or barred from ever running.
+    StepCompensated(Rc<TxnBranch>),
+    /// The coordinator's commit point: participants and commit timestamp.
+    CommitDecision(AttemptId, Rc<(Rc<[NodeId]>, u64)>),
+    SagaStarted(NodeId, Rc<Transfer>),
+    /// The first step to compensate, and the reason.
+    SagaAborted(AttemptId, usize, TransferOutcome),
+    /// The coordinator's end record, after which it forgets the transfer.
+    Ended(AttemptId),
+    /// An oracle's reservation limit, or a shard's highest read timestamp.
+    MaxTimestamp(u64),
+    Sequenced(Rc<SequencedTransfer>),
+    /// A Calvin shard received its next transfer.
+    Queued(Rc<SequencedTransfer>),
+    /// A withdrawal from this shard's share of the shared account.
+    Withdrawn(Rc<Transfer>),
+    Reconciled(NodeId, Rc<PeerCounters>),
+    /// Several records written atomically.
+    Batch(Rc<[Self]>),
+}
+
+impl WalRecord {
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        let entries = match self {
+            Self::Prepared(prepared) => prepared.branch.legs.len(),
+            Self::StepApplied(branch) | Self::StepCompensated(branch) => branch.legs.len(),
+            Self::SagaStarted(_, transfer) | Self::Withdrawn(transfer) => transfer.legs.len(),
+            Self::Sequenced(it) | Self::Queued(it) => it.transfer.legs.len(),
+            Self::CommitDecision(_, commit) => commit.0.len(),
+            Self::Batch(all) => return all.iter().map(Self::bytes).sum(),
+            Self::Committed(..)
+            | Self::Aborted(..)
+            | Self::SagaAborted(..)
+            | Self::Ended(_)
+            | Self::MaxTimestamp(_)
+            | Self::Reconciled(..) => 0,
+        };
+        HEADER_BYTES + entries as u64 * ACCOUNT_BYTES
+    }
+}
+
+impl DurableState {
+    /// Applies an entry if it has the next LSN. A crash can leave gaps; entries after a gap are
+    /// ignored because they may depend on the lost ones.
+    pub fn replay(&mut self, WalEntry(lsn, record): &WalEntry) {
+        if *lsn == self.next_lsn {
+            self.next_lsn += 1;
+            self.apply(record);
+        }
+    }
+
+    pub fn apply(&mut self, record: &WalRecord) {
+        match record {
+            WalRecord::Prepared(prepared) => {
+                self.mark_seen(prepared.branch.txn);
+                self.prepared.insert(prepared.branch.txn, prepared.clone());
+            }
+            WalRecord::Committed(txn, timestamp, keep_outcome) => {
+                self.queue.retain(|it| it.transfer.txn != *txn);
+                if let Some(prepared) = self.prepared.remove(txn) {
+                    self.apply_legs(&prepared.branch.legs, 1, *timestamp);
+                }
+                if *keep_outcome {
+                    self.outcomes.insert(*txn, Some(*timestamp));
+                }
+            }
+            WalRecord::Aborted(txn, keep_outcome) => {
+                self.queue.retain(|it| it.transfer.txn != *txn);
+                self.mark_seen(*txn);
+                self.prepared.remove(txn);
+                if *keep_outcome {
+                    self.outcomes.insert(*txn, None);
+                }
+            }
+            WalRecord::StepApplied(branch) => {
+                self.apply_legs(&branch.legs, 1, 0);
+                self.step_status(branch, SagaStepStatus::Applied);
+            }
+            WalRecord::StepCompensated(branch) => {
+                if self.saga_steps.contains_key(&branch.step_id()) {
+                    self.apply_legs(&branch.legs, -1, 0);
+                }
+                self.step_status(branch, SagaStepStatus::Compensated);
+            }
+            WalRecord::CommitDecision(txn, commit) => {
+                self.try_begin(*txn);
+                self.unacked_commits.insert(*txn, (**commit).clone());
+            }
+            WalRecord::SagaStarted(client, transfer) => {
+                self.try_begin(transfer.txn);
+                let saga =
+                    SagaState { client: *client, transfer: transfer.clone(), compensation: None };
+                self.sagas.insert(transfer.txn, saga);
+            }
+            WalRecord::SagaAborted(txn, step, reason) => {
+                if let Some(saga) = self.sagas.get_mut(txn) {
+                    saga.compensation = Some((*step, *reason));
+                }
+            }
+            WalRecord::Ended(txn) => {
+                self.unacked_commits.remove(txn);
+                self.sagas.remove(txn);
+                self.sequenced.remove(txn);
+            }
+            WalRecord::MaxTimestamp(limit) => self.max_timestamp = *limit,
+            WalRecord::Sequenced(sequenced) => {
+                self.try_begin(sequenced.transfer.txn);
+                self.max_timestamp = sequenced.sequence;
+                for (shard, _) in &sequenced.predecessors {
+                    self.last_sequence.insert(*shard, sequenced.sequence);
+                }
+                self.sequenced.insert(sequenced.transfer.txn, sequenced.clone());
+            }
+            WalRecord::Queued(sequenced) => {
+                self.max_timestamp = sequenced.sequence;
+                self.queue.push(sequenced.clone());
+            }
+            WalRecord::Withdrawn(transfer) => {
+                self.try_begin(transfer.txn);
+                self.apply_legs(&transfer.legs, 1, 0);
+                self.withdrawn += transfer.legs.last().map_or(0, |leg| leg.delta);
+            }
+            WalRecord::Reconciled(shard, peer) => {
+                let previous = self.peers.insert(*shard, **peer).unwrap_or_default();
+                self.adjust_balance(
+                    SHARED_ACCOUNT,
+                    (peer.received - previous.received) - (peer.granted - previous.granted),
+                    0,
+                );
+            }
+            WalRecord::Batch(all) => all.iter().for_each(|record| self.apply(record)),
+        }
+    }
+
+    pub fn mark_seen(&mut self, AttemptId { client, attempt }: AttemptId) {
+        let last = self.last_seen_attempt.entry(client).or_insert(0);
+        *last = (*last).max(attempt);
+    }
+
+    /// Whether this attempt or a later one by the same client has been seen.
+    #[must_use]
+    pub fn has_seen(&self, AttemptId { client, attempt }: AttemptId) -> bool {
+        self.last_seen_attempt.get(&client).is_some_and(|last| *last >= attempt)
+    }
+
+    /// Registers an attempt at the coordinator. Returns false if it is a duplicate or stale.
+    pub fn try_begin(&mut self, AttemptId { client, attempt }: AttemptId) -> bool {
+        let last = self.last_begun_attempt.entry(client).or_insert(0);
+        let is_new = attempt > *last;
+        *last = (*last).max(attempt);
+        is_new
+    }
+
+    fn step_status(&mut self, branch: &TxnBranch, step_status: SagaStepStatus) {
+        for leg in &*branch.legs {
+            self.saga_steps.insert((branch.txn, leg.account), step_status);
+        }
+    }
+
+    fn apply_legs(&mut self, legs: &[Leg], sign: i64, timestamp: u64) {
+        let before = self.sum;
+        for leg in legs {
+            self.apply_leg(leg, sign, timestamp);
+        }
+        self.write_count += 1;
+        if timestamp > 0 {
+            self.max_timestamp = self.max_timestamp.max(timestamp);
+            self.versions.push_back((timestamp, self.sum - before));
+        }
+        if self.versions.len() > MAX_VERSIONS
+            && let Some((oldest, _)) = self.versions.pop_front()
+        {
+            self.gc_horizon = self.gc_horizon.max(oldest);
+        }
+    }
+
+    /// Does nothing if the account is not on this shard.
+    pub(super) fn adjust_balance(&mut self, account: u32, delta: i64, timestamp: u64) {
+        if let Some(account) = self.accounts.get_mut(&account) {
+            account.balance += delta;
+            account.commit_ts = account.commit_ts.max(timestamp);
+            self.sum += delta;
+        }
+    }
+
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        let active = self.prepared.len() + self.unacked_commits.len() + self.sagas.len();
+        let sequenced = self.sequenced.len() + self.queue.len();
+        (self.accounts.len() + self.forwarding.len()) as u64 * ACCOUNT_BYTES
+            + (active + sequenced) as u64 * HEADER_BYTES
+    }
+
+    #[must_use]
+    pub fn min_balance(&self, legs: &[Leg]) -> i64 {
+        let balances = legs.iter().filter_map(|leg| self.accounts.get(&leg.account));
+        balances.map(|account| account.balance).min().unwrap_or_default()
+    }
+
+    #[must_use]
+    pub fn lock_holder(&self, account: u32) -> Option<AttemptId> {
+        let mut all = self.prepared.values().map(|prepared| &prepared.branch);
+        all.find(|branch| branch.legs.iter().any(|leg| leg.account == account))
+            .map(|branch| branch.txn)
+    }
+
+    #[must_use]
+    pub fn has_committed(&self, txn: AttemptId) -> bool {
+        self.unacked_commits.contains_key(&txn) || matches!(self.outcomes.get(&txn), Some(Some(_)))
+    }
+
+    #[must_use]
+    pub fn with_accounts(accounts: impl Iterator<Item = (u32, i64)>) -> Self {
+        let mut state = Self::default();
+        for (account, balance) in accounts {
+            state.accounts.insert(account, Account { balance, commit_ts: 0 });
+            state.sum += balance;
+        }
+        state
+    }
+}

@@ -1,0 +1,76 @@
+//! Human-readable descriptions of timers and trace events.
+
+use super::generator::StallReason;
+use super::message::{GeneratorEvent, Message, Request, Timer};
+use alloc::format;
+use alloc::string::String;
+use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
+use shardlab_base::{NodeId, NodeTable};
+
+#[must_use]
+pub fn message(message: &Message, _: &NodeTable) -> String {
+    match *message {}
+}
+
+#[must_use]
+pub fn timer(timer: Timer) -> &'static str {
+    match timer {
+        Timer::Next => "the next operation",
+    }
+}
+
+#[must_use]
+pub fn request(request: &Request) -> String {
+    match *request {}
+}
+
+#[must_use]
+pub fn event(event: &GeneratorEvent, _: &NodeTable) -> EventDescription {
+    match event {
+        GeneratorEvent::Generated(batch) => {
+            let text = match batch.ids.as_slice() {
+                [] => format!("made no id: {} refused, {} wait", batch.rejected, batch.waits),
+                [id] => format!("made {}", batch.kind.format(*id)),
+                [first, .., last] => format!(
+                    "made {} ids, {} to {}",
+                    batch.ids.len(),
+                    batch.kind.format(*first),
+                    batch.kind.format(*last)
+                ),
+            };
+            EventDescription::new(TimelineLane::Network, "made", text)
+        }
+        GeneratorEvent::Stalled(stall) => {
+            let (kind, text) = match stall {
+                StallReason::SequenceExhausted => {
+                    ("exhausted", "has given every id of this millisecond")
+                }
+                StallReason::WaitingForClock => ("waiting", "its clock went back: it waits"),
+                StallReason::ClockRegressed => ("refuses", "its clock went back: it refuses"),
+                StallReason::FieldOverflow => ("refuses", "this kind of id has no room for it"),
+            };
+            EventDescription::new(TimelineLane::Protocol, kind, String::from(text))
+        }
+    }
+}
+
+/// The `when` keyword that an event triggers, and the node it concerns.
+#[must_use]
+pub fn trigger(event: &GeneratorEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+    match event {
+        GeneratorEvent::Stalled(StallReason::SequenceExhausted) => Some(("exhausted", node)),
+        GeneratorEvent::Stalled(StallReason::ClockRegressed | StallReason::FieldOverflow) => {
+            Some(("refuses", node))
+        }
+        GeneratorEvent::Stalled(StallReason::WaitingForClock) => Some(("waiting", node)),
+        GeneratorEvent::Generated(_) => None,
+    }
+}
+
+#[must_use]
+pub fn marker(event: &GeneratorEvent) -> TimelineMarker {
+    match event {
+        GeneratorEvent::Stalled(_) => TimelineMarker::WithNode,
+        GeneratorEvent::Generated(_) => TimelineMarker::Hidden,
+    }
+}

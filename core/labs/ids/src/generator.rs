@@ -1,0 +1,229 @@
+//! A node that generates IDs at a fixed request rate from its wall clock.
+//!
+//! Each tick produces one batch and one trace event. The count of issued IDs is persisted before
+//! the batch is emitted, so counters survive a crash. As in production generators, the last
+//! timestamp is not persisted.
+
+use super::message::{GeneratorEvent, IdBatch, IssuedCount, Message, Request, Timer};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::Rng;
+use shardlab_base::machine::{Context, Input, Machine};
+use shardlab_base::{Duration, Time};
+use shardlab_ids::{ClockRegressionPolicy, GenerateError, IdGenerator, IdScheme};
+use shardlab_runtime::client::{NodeEvent, Reply};
+
+#[derive(Clone, Debug)]
+pub struct GeneratorConfig {
+    pub kind: IdScheme,
+    /// One-based.
+    pub worker_id: u32,
+    /// Requests per second, in millionths.
+    pub rate: u64,
+    /// Total number of requests.
+    pub count: u32,
+    /// Entries per index page.
+    pub page_capacity: u32,
+    pub on_clock_regression: ClockRegressionPolicy,
+}
+
+/// Simulated time zero: 2026-01-01 00:00 UTC.
+pub const START_UNIX_MILLIS: u64 = 1_767_225_600_000;
+
+const MIN_INTERVAL: Duration = Duration::millis(1);
+
+#[derive(Clone, Debug)]
+pub struct GeneratorNode {
+    config: Rc<GeneratorConfig>,
+    generator: IdGenerator,
+    interval: Duration,
+    /// Requests so far. `fractional_request` carries the remainder, in units of 10^-12 requests.
+    requested: u32,
+    fractional_request: u64,
+    /// Deferred requests.
+    waiting: u32,
+    issued: u32,
+    last: Option<u128>,
+    /// The previous tick's stall, so that only changes are reported.
+    stall: Option<StallReason>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(u8)]
+pub enum StallReason {
+    /// All IDs of the current millisecond are used.
+    SequenceExhausted = 0,
+    /// The clock went backwards; requests are deferred.
+    WaitingForClock = 1,
+    /// The clock went backwards; requests are rejected.
+    ClockRegressed = 2,
+    /// The timestamp, worker ID or counter does not fit its bit field.
+    FieldOverflow = 3,
+}
+
+impl GeneratorNode {
+    /// Resumes after `issued` IDs.
+    fn start(config: &Rc<GeneratorConfig>, issued: u32, ctx: &mut Context<'_, Self>) -> Self {
+        let rate = u128::from(config.rate.max(1));
+        let interval =
+            Duration((1_000_000_000_000 / rate).clamp(MIN_INTERVAL.0.into(), 1 << 50) as u64);
+        let generator =
+            IdGenerator::new(config.kind, u64::from(config.worker_id), config.on_clock_regression);
+        let node = Self {
+            config: config.clone(),
+            generator: generator.with_issued(u64::from(issued)),
+            interval,
+            requested: issued,
+            fractional_request: 0,
+            waiting: 0,
+            issued,
+            last: None,
+            stall: None,
+        };
+        node.schedule_next(ctx);
+        node
+    }
+
+    #[must_use]
+    pub fn kind(&self) -> IdScheme {
+        self.config.kind
+    }
+
+    /// Returns the issued count, the deferred count and the last ID.
+    #[must_use]
+    pub fn progress(&self) -> (u32, u32, Option<u128>) {
+        (self.issued, self.waiting, self.last)
+    }
+
+    #[must_use]
+    pub fn stall(&self) -> Option<StallReason> {
+        self.stall
+    }
+
+    fn schedule_next(&self, ctx: &mut Context<'_, Self>) {
+        if self.requested < self.config.count || self.waiting > 0 {
+            ctx.set_timer(Timer::Next, self.interval);
+        }
+    }
+
+    fn generate_batch(&mut self, ctx: &mut Context<'_, Self>) {
+        let due = u128::from(self.fractional_request)
+            + u128::from(self.config.rate) * u128::from(self.interval.0);
+        let new_requests = (due / 1_000_000_000_000)
+            .min(u128::from(self.config.count.saturating_sub(self.requested)))
+            as u32;
+        self.fractional_request = (due % 1_000_000_000_000) as u64;
+        self.requested += new_requests;
+        let mut batch = IdBatch::new(&self.config);
+        let (mut remaining, mut stall) = (self.waiting + new_requests, None);
+        while remaining > 0 {
+            match self.generator.generate(unix_millis(ctx.wall), ctx.rng) {
+                Ok(id) => {
+                    batch.ids.push(id);
+                    remaining -= 1;
+                }
+                Err(GenerateError::Wait(until)) => {
+                    let soon = until <= unix_millis(ctx.wall) + 1;
+                    stall = Some(if soon {
+                        StallReason::SequenceExhausted
+                    } else {
+                        StallReason::WaitingForClock
+                    });
+                    // Count each deferred request only once.
+                    batch.waits = remaining - self.waiting.min(remaining);
+                    break;
+                }
+                Err(error) => {
+                    stall = Some(match error {
+                        GenerateError::ClockRegression(_) => StallReason::ClockRegressed,
+                        _ => StallReason::FieldOverflow,
+                    });
+                    batch.rejected = remaining;
+                    remaining = 0;
+                }
+            }
+        }
+        self.waiting = remaining;
+        self.issued += batch.ids.len() as u32;
+        self.last = batch.ids.last().copied().or(self.last);
+        if let Some(stall) = stall.filter(|_| stall != self.stall) {
+            ctx.trace(GeneratorEvent::Stalled(stall));
+        }
+        self.stall = stall;
+        if !batch.is_empty() {
+            if !batch.ids.is_empty() {
+                ctx.persist(IssuedCount(self.issued));
+            }
+            ctx.trace(GeneratorEvent::Generated(Rc::new(batch)));
+        }
+    }
+}
+
+impl Machine for GeneratorNode {
+    type Config = Rc<GeneratorConfig>;
+    /// The number of IDs issued.
+    type Durable = u32;
+    type Write = IssuedCount;
+    type Message = Message;
+    type Timer = Timer;
+    type Request = Request;
+    type Reply = Reply;
+    type TraceEvent = NodeEvent<GeneratorEvent>;
+
+    fn boot(config: &Rc<GeneratorConfig>, issued: &u32, ctx: &mut Context<'_, Self>) -> Self {
+        Self::start(config, *issued, ctx)
+    }
+
+    fn apply_write(durable: &mut u32, IssuedCount(issued): IssuedCount) {
+        *durable = issued;
+    }
+
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
+        match input {
+            Input::Timer(Timer::Next) => {
+                // Set the timer first: effects after a write wait until it is durable.
+                self.schedule_next(ctx);
+                self.generate_batch(ctx);
+            }
+            Input::WriteFailed(_) => ctx.halt(),
+            Input::Request { request, .. } => match request {},
+            Input::Message { message, .. } => match message {},
+        }
+    }
+
+    fn tear_write(_: IssuedCount, _: &mut Rng) -> Option<IssuedCount> {
+        None
+    }
+
+    fn corrupt(_: &mut u32, _: &mut Rng) -> bool {
+        false
+    }
+
+    fn disk_bytes(_: &u32) -> u64 {
+        0
+    }
+
+    fn message_bytes(message: &Message) -> u64 {
+        match *message {}
+    }
+
+    fn write_bytes(_: &IssuedCount) -> u64 {
+        8
+    }
+}
+
+#[must_use]
+pub fn unix_millis(now: Time) -> u64 {
+    START_UNIX_MILLIS.saturating_add(now.0 / 1_000)
+}
+
+impl IdBatch {
+    fn new(config: &GeneratorConfig) -> Self {
+        let GeneratorConfig { kind, worker_id, page_capacity, .. } = *config;
+        Self { kind, worker_id, page_capacity, ids: Vec::new(), rejected: 0, waits: 0 }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.ids.is_empty() && self.rejected == 0 && self.waits == 0
+    }
+}

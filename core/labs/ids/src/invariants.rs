@@ -1,0 +1,94 @@
+//! The uniqueness invariant. It needs no monitor, because the metrics already index every ID.
+
+use crate::Process;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeTable;
+use shardlab_base::number::pluralize;
+use shardlab_runtime::lab::CheckInput;
+use shardlab_runtime::lab::Invariant;
+pub use shardlab_runtime::lab::NoMonitor;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum IdInvariant {
+    Unique,
+}
+
+type IdCheckInput<'p> = CheckInput<'p, NoMonitor, super::metrics::IdMetrics>;
+
+impl Invariant<Process> for IdInvariant {
+    fn from_keyword(word: &str) -> Option<Self> {
+        (word == "unique").then_some(Self::Unique)
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        match self {
+            Self::Unique => false,
+        }
+    }
+
+    fn holds(self, input: IdCheckInput<'_>) -> bool {
+        match self {
+            Self::Unique => input.metrics.collisions == 0,
+        }
+    }
+
+    fn vacuous_reason(self, input: IdCheckInput<'_>) -> Option<&'static str> {
+        match self {
+            Self::Unique => (input.metrics.generated < 2).then_some("no two ids were made"),
+        }
+    }
+
+    fn describe(self, clusters: &[IdCheckInput<'_>], _: &NodeTable) -> String {
+        match self {
+            Self::Unique => {
+                let collisions: u64 = clusters.iter().map(|input| input.metrics.collisions).sum();
+                format!("{} made twice", pluralize(collisions, "id"))
+            }
+        }
+    }
+
+    fn evidence(self, clusters: &[IdCheckInput<'_>]) -> Vec<u32> {
+        match self {
+            Self::Unique => {
+                let collisions =
+                    clusters.iter().filter_map(|input| input.metrics.first_collision_event);
+                let mut events: Vec<u32> = collisions.collect();
+                events.sort();
+                events
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::metrics::IdMetrics;
+    use super::*;
+    use shardlab_base::Time;
+
+    #[test]
+    fn uniqueness_is_vacuous_for_one_id_and_violated_by_collision() {
+        let monitor = NoMonitor;
+        let input = |generated, collisions, collision_at| {
+            let mut metrics = IdMetrics::default();
+            (metrics.generated, metrics.collisions) = (generated, collisions);
+            metrics.first_collision_event = collision_at;
+            metrics
+        };
+        let now = Time::ZERO;
+        let vacuous_reason = |metrics: &IdMetrics| {
+            IdInvariant::Unique.vacuous_reason(CheckInput { monitor: &monitor, metrics, now })
+        };
+        assert!(
+            vacuous_reason(&input(0, 0, None)).is_some()
+                && vacuous_reason(&input(1, 0, None)).is_some()
+        );
+        assert_eq!(vacuous_reason(&input(2, 0, None)), None);
+        let (good, bad) = (input(2, 0, None), input(2, 1, Some(7)));
+        let clusters = [&good, &bad].map(|metrics| CheckInput { monitor: &monitor, metrics, now });
+        assert_eq!(clusters.map(|input| IdInvariant::Unique.holds(input)), [true, false]);
+        assert_eq!(IdInvariant::Unique.evidence(&clusters), [7]);
+    }
+}

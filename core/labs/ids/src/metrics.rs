@@ -1,0 +1,151 @@
+//! ID metrics. All IDs are inserted into a model B-tree index in generation order.
+
+use super::generator::unix_millis;
+use super::message::{GeneratorEvent, IdBatch};
+use alloc::collections::BTreeMap;
+use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::{NodeId, Time};
+use shardlab_ids::{IdScheme, LeafInsert, LeafPages};
+use shardlab_runtime::lab::MetricsCollector;
+use shardlab_runtime::metric::CommonMetrics;
+
+#[derive(Clone, Debug)]
+pub struct IdMetrics {
+    pub generated: u64,
+    pub collisions: u64,
+    pub first_collision_event: Option<u32>,
+    /// IDs smaller than an earlier one.
+    pub out_of_order: u64,
+    pub first_out_of_order_event: Option<u32>,
+    pub rejected: u64,
+    pub first_rejection_event: Option<u32>,
+    /// Requests that were deferred.
+    pub waits: u64,
+    /// IDs that encode their generator's worker ID.
+    pub traceable: u64,
+    /// Largest difference between an embedded timestamp and true time.
+    pub max_time_error_millis: u64,
+    pub leaves: LeafPages,
+    largest: u128,
+    generated_by_node: BTreeMap<NodeId, u64>,
+    kind: Option<IdScheme>,
+}
+
+impl Default for IdMetrics {
+    fn default() -> Self {
+        Self {
+            generated: 0,
+            collisions: 0,
+            first_collision_event: None,
+            out_of_order: 0,
+            first_out_of_order_event: None,
+            rejected: 0,
+            first_rejection_event: None,
+            waits: 0,
+            traceable: 0,
+            max_time_error_millis: 0,
+            leaves: LeafPages::new(100),
+            largest: 0,
+            generated_by_node: BTreeMap::new(),
+            kind: None,
+        }
+    }
+}
+
+impl MetricsCollector for IdMetrics {
+    type Event = GeneratorEvent;
+
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        event: &GeneratorEvent,
+        common: &mut CommonMetrics,
+    ) {
+        match event {
+            GeneratorEvent::Generated(batch) => {
+                self.record_batch(node, batch, at, seq);
+                let bucket = common.series.bucket_mut(at);
+                bucket.succeeded += batch.ids.len() as u32;
+                bucket.failed += batch.rejected;
+            }
+            GeneratorEvent::Stalled(_) => {}
+        }
+    }
+
+    fn evidence(&self, metric: &str, _: &CommonMetrics) -> Option<u32> {
+        match metric {
+            "collisions" => self.first_collision_event,
+            "out-of-order" => self.first_out_of_order_event,
+            "refused" => self.first_rejection_event,
+            _ => None,
+        }
+    }
+
+    fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number> {
+        (metric == "ids")
+            .then(|| Number::count(self.generated_by_node.get(&node).copied().unwrap_or(0)))
+    }
+
+    // Across clusters, counts are summed and index metrics report the worst.
+    fn aggregate<'m>(
+        metric: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        _: Time,
+    ) -> Option<Number> {
+        let sum = |f: fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
+        let max_of = |f: fn(&Self) -> u64| clusters.clone().map(f).max().unwrap_or(0);
+        let min_of = |f: fn(&Self) -> u64| {
+            clusters.clone().filter(|m| m.generated > 0).map(f).min().unwrap_or(0)
+        };
+        Some(match metric {
+            "ids" => Number::count(sum(|m| m.generated)),
+            "collisions" => Number::count(sum(|m| m.collisions)),
+            "out-of-order" => Number::count(sum(|m| m.out_of_order)),
+            "refused" => Number::count(sum(|m| m.rejected)),
+            "waits" => Number::count(sum(|m| m.waits)),
+            "traceable" => {
+                Number::share(fraction_millionths(sum(|m| m.traceable), sum(|m| m.generated)))
+            }
+            "time-error" => Number::time(max_of(|m| m.max_time_error_millis).saturating_mul(1_000)),
+            "splits" => Number::count(sum(|m| m.leaves.splits())),
+            "leaves-touched" => Number::ratio(max_of(|m| m.leaves.touched_per_window()) as i64),
+            "fill" => Number::share(min_of(|m| m.leaves.fill_ppm()) as i64),
+            "at-the-end" => Number::share(min_of(|m| m.leaves.rightmost_ppm()) as i64),
+            _ => return None,
+        })
+    }
+}
+
+impl IdMetrics {
+    fn record_batch(&mut self, node: NodeId, batch: &IdBatch, now: Time, seq: u32) {
+        if self.kind.is_none() {
+            self.leaves = LeafPages::new(batch.page_capacity as usize);
+            self.kind = Some(batch.kind);
+        }
+        self.rejected += u64::from(batch.rejected);
+        self.waits += u64::from(batch.waits);
+        if batch.rejected > 0 {
+            self.first_rejection_event.get_or_insert(seq);
+        }
+        for id in &batch.ids {
+            self.generated += 1;
+            if self.leaves.insert(*id) == LeafInsert::Duplicate {
+                self.collisions += 1;
+                self.first_collision_event.get_or_insert(seq);
+            }
+            if *id < self.largest {
+                self.out_of_order += 1;
+                self.first_out_of_order_event.get_or_insert(seq);
+            }
+            self.largest = self.largest.max(*id);
+            self.traceable += u64::from(batch.kind.node_id(*id) == Some(batch.worker_id.into()));
+            if let Some(embedded_time) = batch.kind.timestamp(*id) {
+                self.max_time_error_millis =
+                    self.max_time_error_millis.max(embedded_time.abs_diff(unix_millis(now)));
+            }
+        }
+        *self.generated_by_node.entry(node).or_default() += batch.ids.len() as u64;
+    }
+}

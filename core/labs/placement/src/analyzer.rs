@@ -1,0 +1,578 @@
+//! The placement analyzer, which assigns every key to a node without simulating storage or
+//! messages.
+//!
+//! It reports exact load and key movement for the given keys, as well as range-query fan-out and
+//! routing table size. Unlike a simulated cluster, it scales to a million keys.
+
+use super::message::{AnalyzerEvent, Message, Request, Timer, Write};
+use super::report::{NodeKeyLoad, PlacementChange, PlacementReport, UnhashedMetric};
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_base::Rng;
+use shardlab_base::hash::mix;
+use shardlab_base::machine::{Context, Input, Machine};
+use shardlab_placement::job::{InitialPlacement, PlacementJob};
+use shardlab_placement::keys::KeySet;
+use shardlab_placement::list::first_part;
+use shardlab_placement::ring::HashSpace;
+use shardlab_placement::{HashedKey, NodeSpec, Placement, PlacementMap, Strategy};
+use shardlab_runtime::client::{NodeEvent, Reply};
+
+#[derive(Clone, Debug)]
+pub struct AnalyzerConfig {
+    pub strategy: Rc<Strategy>,
+    /// Initial node names and weights in hundredths.
+    pub nodes: Vec<(Rc<str>, u32)>,
+    pub keys: Rc<KeySet>,
+    pub start: Rc<InitialPlacement>,
+    /// Fraction of all keys that a range query covers, in millionths.
+    pub scan_fraction: u32,
+}
+
+#[derive(Clone, Debug)]
+pub struct PlacementAnalyzer {
+    config: Rc<AnalyzerConfig>,
+    /// Indexed by node ID; includes removed nodes.
+    names: Vec<Rc<str>>,
+    /// Current members and their weights.
+    nodes: Vec<(NodeId, u32)>,
+    placement: Rc<PlacementMap>,
+    owners: Rc<Vec<NodeId>>,
+    previous_owners: Rc<Vec<NodeId>>,
+    report: Option<Rc<PlacementReport>>,
+    /// The next change while it is precomputed; moves to `prepared` when complete.
+    in_progress: Option<Box<PendingChange>>,
+    prepared: Option<Box<PendingChange>>,
+}
+
+impl Machine for PlacementAnalyzer {
+    type Config = Rc<AnalyzerConfig>;
+    type Durable = ();
+    type Write = Write;
+    type Message = Message;
+    type Timer = Timer;
+    type Request = Request;
+    type Reply = Reply;
+    type TraceEvent = NodeEvent<AnalyzerEvent>;
+
+    fn boot(config: &Rc<AnalyzerConfig>, (): &(), ctx: &mut Context<'_, Self>) -> Self {
+        Self::start(config, ctx)
+    }
+
+    fn apply_write((): &mut (), write: Write) {
+        match write {}
+    }
+
+    fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
+        match input {
+            Input::Request { id, request: Request::ApplyChange(change) } => {
+                ctx.reply(id, Reply::Accepted);
+                self.apply_change(change, ctx);
+            }
+            Input::Message { message, .. } => match message {},
+            Input::Timer(timer) => match timer {},
+            Input::WriteFailed(_) => {}
+        }
+    }
+
+    fn tear_write(write: Write, _: &mut Rng) -> Option<Write> {
+        match write {}
+    }
+
+    fn corrupt((): &mut (), _: &mut Rng) -> bool {
+        false
+    }
+
+    fn disk_bytes((): &()) -> u64 {
+        0
+    }
+
+    fn message_bytes(message: &Message) -> u64 {
+        match *message {}
+    }
+
+    fn write_bytes(write: &Write) -> u64 {
+        match *write {}
+    }
+}
+
+impl PlacementAnalyzer {
+    fn start(config: &Rc<AnalyzerConfig>, ctx: &mut Context<'_, Self>) -> Self {
+        let names: Vec<Rc<str>> = config.nodes.iter().map(|(name, _)| name.clone()).collect();
+        let nodes: Vec<(NodeId, u32)> = (0..)
+            .zip(&config.nodes)
+            .map(|(number, (_, weight))| (NodeId(number), *weight))
+            .collect();
+        let InitialPlacement { map: placement, assignments: owners } = (*config.start).clone();
+        let mut analyzer = Self {
+            config: config.clone(),
+            names,
+            nodes,
+            placement,
+            previous_owners: owners.clone(),
+            owners,
+            report: None,
+            in_progress: None,
+            prepared: None,
+        };
+        let before = analyzer.owners.clone();
+        analyzer.publish_report(PlacementChange::Initial, &before, 0, ctx);
+        analyzer
+    }
+
+    #[must_use]
+    pub fn placement(&self) -> &PlacementMap {
+        &self.placement
+    }
+
+    #[must_use]
+    pub fn keys(&self) -> &KeySet {
+        &self.config.keys
+    }
+
+    #[must_use]
+    pub fn previous_owners(&self) -> &[NodeId] {
+        &self.previous_owners
+    }
+
+    /// `None` if the key is not in the key set.
+    #[must_use]
+    pub fn assigned_owner(&self, hashed_key: HashedKey<'_>) -> Option<NodeId> {
+        let keys = &self.config.keys;
+        let matches_key = |at: &usize| {
+            keys.positions()[*at] == hashed_key.position && keys.key(*at) == hashed_key.key
+        };
+        (0..keys.len()).find(matches_key).and_then(|at| self.owners.get(at).copied())
+    }
+
+    /// The owner of each key, in key set order.
+    #[must_use]
+    pub fn owners(&self) -> &[NodeId] {
+        &self.owners
+    }
+
+    #[must_use]
+    pub fn strategy(&self) -> &Strategy {
+        &self.config.strategy
+    }
+
+    #[must_use]
+    pub fn report(&self) -> Option<&Rc<PlacementReport>> {
+        self.report.as_ref()
+    }
+
+    #[must_use]
+    pub fn name(&self, node: NodeId) -> &str {
+        self.names.get(node.index()).map_or("nobody", |name| name)
+    }
+
+    #[must_use]
+    pub fn nodes(&self) -> &[(NodeId, u32)] {
+        &self.nodes
+    }
+
+    /// Fractions of keys, in millionths, that would move if one node joined and, separately, if the
+    /// first left. Reassigns every key.
+    #[must_use]
+    pub fn join_and_leave_movement(&self) -> (u32, u32) {
+        let new_node = NodeId(self.names.len() as u32);
+        let mut after_join = (*self.placement).clone();
+        after_join.join(&NodeSpec { node: new_node, name: "one more", weight: 100 });
+        let mut after_leave = (*self.placement).clone();
+        if let Some((first, _)) = self.nodes.first().filter(|_| self.nodes.len() > 1) {
+            after_leave.leave(*first);
+        }
+        let moved = |placement: PlacementMap| {
+            let owners = self.reassign(placement).1;
+            let moved = owners
+                .iter()
+                .zip(self.owners.iter())
+                .filter(|(current, previous)| current != previous)
+                .count();
+            (moved as u64 * 1_000_000 / owners.len().max(1) as u64) as u32
+        };
+        (moved(after_join), moved(after_leave))
+    }
+
+    fn reassign(&self, placement: PlacementMap) -> (PlacementMap, Vec<NodeId>) {
+        PlacementJob::after_change(placement, &self.config.keys, &self.owners).finish()
+    }
+
+    /// `None` if the change reweights an unknown node, which is silently ignored.
+    #[must_use]
+    pub fn begin_change(&self, change: &PlacementChange) -> Option<PendingChange> {
+        let mut next = PendingChange {
+            change: change.clone(),
+            names: self.names.clone(),
+            nodes: self.nodes.clone(),
+            expected: 0,
+            job: None,
+        };
+        let placement = next.apply_to((*self.placement).clone())?;
+        let is_last_bucket = match (change, &*self.placement) {
+            (PlacementChange::Leave(name), PlacementMap::Jump(jump)) => {
+                jump.last().is_some_and(|node| self.name(node) == &**name)
+            }
+            _ => true,
+        };
+        next.expected = match has_formula(&self.config.strategy, self.nodes.len(), next.nodes.len())
+        {
+            true => {
+                expected_movement(&self.config.strategy, &self.nodes, &next.nodes, is_last_bucket)
+            }
+            false => sampled_movement(&self.placement, &placement),
+        };
+        next.job = Some(PlacementJob::after_change(placement, &self.config.keys, &self.owners));
+        Some(next)
+    }
+
+    /// Precomputes a change within `budget`, so that large key sets can be placed incrementally.
+    /// Returns true when done.
+    pub fn prepare(&mut self, change: &PlacementChange, budget: &mut u64) -> bool {
+        if self.in_progress.is_none() {
+            self.in_progress = self.begin_change(change).map(Box::new);
+            *budget = budget.saturating_sub(self.placement.memory_bytes() / 8);
+        }
+        let ready = self.in_progress.as_mut().is_none_or(|in_progress| in_progress.step(budget));
+        if ready && let Some(in_progress) = self.in_progress.take() {
+            self.prepared = Some(in_progress);
+        }
+        ready
+    }
+
+    /// Keys placed so far and in total.
+    #[must_use]
+    pub fn pending_progress(&self) -> Option<(usize, usize)> {
+        self.in_progress.as_deref().map(PendingChange::progress)
+    }
+
+    fn apply_change(&mut self, change: PlacementChange, ctx: &mut Context<'_, Self>) {
+        let prepared = self.prepared.take().filter(|prepared| prepared.change == change);
+        let prepared = prepared.map(|prepared| *prepared);
+        let Some(pending) = prepared.or_else(|| self.begin_change(&change)) else { return };
+        let PendingChange { names, nodes, expected, job, .. } = pending;
+        let Some(job) = job else { return };
+        let (placement, owners) = job.finish();
+        (self.names, self.nodes) = (names, nodes);
+        self.previous_owners = core::mem::replace(&mut self.owners, Rc::new(owners));
+        self.placement = Rc::new(placement);
+        let before = self.previous_owners.clone();
+        self.publish_report(change, &before, expected, ctx);
+    }
+
+    fn publish_report(
+        &mut self,
+        change: PlacementChange,
+        before: &[NodeId],
+        expected: u32,
+        ctx: &mut Context<'_, Self>,
+    ) {
+        let (counts, moves) = count_moves(before, &self.owners, self.names.len());
+        let moved = moves.iter().map(|(_, count)| count).sum();
+        let ids: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
+        let shares = self.placement.shares(&ids);
+        let nodes: Vec<NodeKeyLoad> = self
+            .nodes
+            .iter()
+            .zip(shares)
+            .map(|((node, weight), share)| NodeKeyLoad {
+                name: self.names[node.index()].clone(),
+                weight: if self.config.strategy.supports_weights() { *weight } else { 100 },
+                keys: counts[node.index()],
+                share,
+            })
+            .collect();
+        let mut indexes = alloc::vec![ids.len() as u32; self.names.len()];
+        for (at, node) in (0..).zip(&ids) {
+            indexes[node.index()] = at;
+        }
+        let index_of =
+            |node: NodeId| indexes.get(node.index()).copied().unwrap_or(ids.len() as u32);
+        let mut receivers: BTreeSet<NodeId> = BTreeSet::new();
+        for ((_, to), _) in &moves {
+            receivers.insert(*to);
+        }
+        let last = self.report.as_deref();
+        let report = Rc::new(PlacementReport {
+            removed_node: match &change {
+                PlacementChange::Leave(name) => Some(name.clone()),
+                _ => None,
+            },
+            change,
+            keys: self.config.keys.len() as u32,
+            moved,
+            total_moved: last.map_or(0, |last| last.total_moved) + u64::from(moved),
+            total_expected: last.map_or(0, |last| last.total_expected) + u64::from(expected),
+            moves: moves
+                .into_iter()
+                .map(|((from, to), count)| (index_of(from), index_of(to), count))
+                .collect(),
+            nodes,
+            fan_out: self.fan_out(),
+            routing_bytes: self.placement.memory_bytes(),
+            distinct: self.config.keys.distinct(),
+            hottest: self.config.keys.max_frequency(),
+            receivers: receivers.len() as u32,
+            salted_fan_out: UnhashedMetric(self.salted_fan_out()),
+        });
+        self.report = Some(report.clone());
+        ctx.trace(AnalyzerEvent::Analyzed(report));
+    }
+
+    /// Mean number of nodes per range query, in thousandths.
+    fn fan_out(&self) -> u32 {
+        let keys = &self.config.keys;
+        let ordered = keys.sorted_sample();
+        if ordered.is_empty() {
+            return 0;
+        }
+        let all = self.nodes.len() as u64;
+        let width = (ordered.len() as u64 * u64::from(self.config.scan_fraction) / 1_000_000).max(1)
+            as usize;
+        let width = width.min(ordered.len() - 1);
+        let (mut nodes_queried, mut queries) = (0, 0);
+        for (from, to) in ordered.iter().zip(&ordered[width..]) {
+            let (from, to) = (keys.key(*from as usize), keys.key(*to as usize));
+            nodes_queried += match &*self.placement {
+                PlacementMap::Range(range) => {
+                    let partitions = &range.partitions()[range.overlapping(from, to)];
+                    let mut nodes: Vec<NodeId> =
+                        partitions.iter().map(|partition| partition.node).collect();
+                    nodes.sort();
+                    nodes.dedup();
+                    nodes.len() as u64
+                }
+                // Keys with the same first component are co-located; other queries go to every
+                // node.
+                PlacementMap::List(_) | PlacementMap::Directory(_)
+                    if first_part(from) == first_part(to) =>
+                {
+                    1
+                }
+                PlacementMap::Layered(layered) => layered.nodes_in_range(from, to) as u64,
+                _ => all,
+            };
+            queries += 1;
+        }
+        (nodes_queried * 1_000 / queries) as u32
+    }
+
+    /// Fan-out of a query over the suffix, for keys with a random prefix and an ascending suffix
+    /// such as a timestamp. `None` for other keys, or without range partitioning.
+    fn salted_fan_out(&self) -> Option<u32> {
+        let keys = &self.config.keys;
+        let ordered = keys.sorted_sample();
+        let count = self.owners.len().min(keys.len());
+        if count < 2 || !matches!(*self.placement, PlacementMap::Range(_)) {
+            return None;
+        }
+        let first = |at: u32| first_part(keys.key(at as usize));
+        let same_prefix =
+            ordered.iter().zip(&ordered[1..]).filter(|(one, next)| first(**one) == first(**next));
+        let suffix = |at: usize| &keys.key(at)[first_part(keys.key(at)).len()..];
+        let is_ascending =
+            || (1..count).all(|at| suffix(at - 1) <= suffix(at)) && suffix(0) < suffix(count - 1);
+        if same_prefix.count() * 2 > ordered.len() || !is_ascending() {
+            return None;
+        }
+        let width =
+            (count as u64 * u64::from(self.config.scan_fraction) / 1_000_000).max(2) as usize;
+        let (mut nodes_queried, mut queries) = (0, 0);
+        for window in self.owners[..count].chunks_exact(width.min(count)) {
+            let mut nodes = window.to_vec();
+            nodes.sort();
+            nodes.dedup();
+            nodes_queried += nodes.len() as u64;
+            queries += 1;
+        }
+        Some((nodes_queried * 1_000 / queries) as u32)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct PendingChange {
+    change: PlacementChange,
+    names: Vec<Rc<str>>,
+    nodes: Vec<(NodeId, u32)>,
+    expected: u32,
+    job: Option<PlacementJob>,
+}
+
+impl PendingChange {
+    /// Advances by roughly `budget` units of work. Returns true when done.
+    pub fn step(&mut self, budget: &mut u64) -> bool {
+        self.job.as_mut().is_none_or(|job| job.step(budget))
+    }
+
+    /// Keys placed so far and in total.
+    #[must_use]
+    pub fn progress(&self) -> (usize, usize) {
+        self.job.as_ref().map_or((0, 0), PlacementJob::progress)
+    }
+
+    fn intern_node(&mut self, name: &Rc<str>) -> NodeId {
+        let at = self.names.iter().position(|known| known == name).unwrap_or_else(|| {
+            self.names.push(name.clone());
+            self.names.len() - 1
+        });
+        NodeId(at as u32)
+    }
+
+    fn is_member(&self, node: NodeId) -> bool {
+        self.nodes.iter().any(|(other, _)| *other == node)
+    }
+
+    /// Updates the topology, deferring expensive table rebuilds. `None` if the change reweights an
+    /// unknown node.
+    fn apply_to(&mut self, mut placement: PlacementMap) -> Option<PlacementMap> {
+        match self.change.clone() {
+            PlacementChange::Initial => {}
+            PlacementChange::Join(name, weight) | PlacementChange::Weight(name, weight) => {
+                let weight = weight.max(1);
+                let new = matches!(self.change, PlacementChange::Join(..));
+                let known = self.names.iter().position(|known| *known == name);
+                if !new && !known.is_some_and(|at| self.is_member(NodeId(at as u32))) {
+                    return None;
+                }
+                let node = self.intern_node(&name);
+                self.nodes.retain(|(other, _)| *other != node);
+                self.nodes.push((node, weight));
+                placement.join_deferred(&[NodeSpec { node, name: &name, weight }]);
+            }
+            PlacementChange::Leave(name) => {
+                let node = self.intern_node(&name);
+                // Never remove the last node: keys need an owner.
+                if self.is_member(node) && self.nodes.len() > 1 {
+                    self.nodes.retain(|(other, _)| *other != node);
+                    placement.leave_deferred(node);
+                }
+            }
+            PlacementChange::Assign(key, name) => {
+                let node = self.intern_node(&name);
+                if self.is_member(node) {
+                    placement.assign(key.as_bytes(), node);
+                }
+            }
+            PlacementChange::Split(at) => {
+                if let PlacementMap::Range(range) = &mut placement
+                    && range.split(at.as_bytes())
+                    && let Some(node) = range.least_loaded()
+                {
+                    range.assign(at.as_bytes(), node);
+                }
+            }
+            PlacementChange::Merge(at) => {
+                if let PlacementMap::Range(range) = &mut placement {
+                    range.merge(at.as_bytes());
+                }
+            }
+        }
+        Some(placement)
+    }
+}
+
+/// Source, destination and key count.
+type MoveCount = ((NodeId, NodeId), u32);
+
+/// Above this many node pairs, moves are counted in a map instead of a matrix.
+const MAX_DENSE_PAIRS: usize = 1 << 20;
+
+/// Returns the key count of each node and the moves, sorted by node pair.
+fn count_moves(before: &[NodeId], owners: &[NodeId], nodes: usize) -> (Vec<u32>, Vec<MoveCount>) {
+    let width = nodes + 1;
+    let mut counts = alloc::vec![0_u32; width];
+    if width * width > MAX_DENSE_PAIRS {
+        let mut moves: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
+        for (previous, current) in before.iter().zip(owners) {
+            counts[current.index().min(nodes)] += 1;
+            if previous != current {
+                *moves.entry((*previous, *current)).or_default() += 1;
+            }
+        }
+        return (counts, moves.into_iter().collect());
+    }
+    let mut table = alloc::vec![0_u32; width * width];
+    for (previous, current) in before.iter().zip(owners) {
+        table[previous.index().min(nodes) * width + current.index().min(nodes)] += 1;
+    }
+    let mut moves = Vec::new();
+    // The extra index stands for unowned keys; `NodeId::WORLD` also sorts last.
+    let node = |at: usize| if at == nodes { NodeId::WORLD } else { NodeId(at as u32) };
+    for (at, count) in table.into_iter().enumerate().filter(|(_, count)| *count > 0) {
+        let (previous, current) = (at / width, at % width);
+        counts[current] += count;
+        if previous != current {
+            moves.push(((node(previous), node(current)), count));
+        }
+    }
+    (counts, moves)
+}
+
+/// Whether the expected key movement has a closed form.
+fn has_formula(strategy: &Strategy, before: usize, after: usize) -> bool {
+    match strategy {
+        // Removing an inner node reweights the branches above its replacement.
+        Strategy::Skeleton { .. } => after >= before,
+        // Exceeding the capacity doubles it and reassigns all keys.
+        Strategy::Anchor { capacity } => after <= before.max(*capacity as usize),
+        // Cassandra's token allocation bisects the longest arcs.
+        Strategy::Ring { space: hash_space, .. } => *hash_space != HashSpace::Cassandra,
+        _ => true,
+    }
+}
+
+/// Monte Carlo estimate of the fraction of keys moved, in millionths.
+fn sampled_movement(before: &PlacementMap, after: &PlacementMap) -> u32 {
+    let moves = |number: &u64| {
+        let key = mix(*number).to_le_bytes();
+        before.owner(HashedKey::new(&key)) != after.owner(HashedKey::new(&key))
+    };
+    ((0..SAMPLE_SIZE).filter(moves).count() as u64 * 1_000_000 / SAMPLE_SIZE) as u32
+}
+
+/// Gives a standard error of about 0.3 percentage points.
+const SAMPLE_SIZE: u64 = 20_000;
+
+/// Theoretical fraction of keys moved, in millionths; 0 for strategies with explicit assignment.
+fn expected_movement(
+    strategy: &Strategy,
+    before: &[(NodeId, u32)],
+    after: &[(NodeId, u32)],
+    is_last_bucket: bool,
+) -> u32 {
+    let total_weight =
+        |nodes: &[(NodeId, u32)]| nodes.iter().map(|(_, w)| u64::from(*w)).sum::<u64>();
+    let fraction = |part: u64, all: u64| (part * 1_000_000 / all.max(1)) as u32;
+    let (old, new) = (before.len() as u64, after.len() as u64);
+    match strategy {
+        Strategy::Range { .. } | Strategy::List { .. } | Strategy::Directory => 0,
+        _ if old == new && !strategy.supports_weights() => 0,
+        // A key stays only if both remainders agree, with probability 1 / max(old, new).
+        Strategy::Modulo => fraction(old.max(new) - 1, old.max(new)),
+        // The last node takes over the removed bucket's number, so its own keys move too.
+        Strategy::Jump if new < old && !is_last_bucket => {
+            fraction(2 * old - 3, old * (old - 1).max(1))
+        }
+        Strategy::Jump | Strategy::MultiProbe { .. } | Strategy::Anchor { .. } => {
+            fraction(1, old.max(new))
+        }
+        _ => {
+            // The moved fraction is the sum of all increases in share.
+            let (all_before, all_after) = (total_weight(before), total_weight(after));
+            let mut gained = 0;
+            for (node, weight) in after {
+                let previous =
+                    before.iter().find(|(other, _)| other == node).map_or(0, |(_, w)| *w);
+                let (previous, current) = (
+                    fraction(u64::from(previous), all_before),
+                    fraction(u64::from(*weight), all_after),
+                );
+                gained += current.saturating_sub(previous);
+            }
+            gained
+        }
+    }
+}

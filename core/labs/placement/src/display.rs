@@ -1,0 +1,87 @@
+//! Human-readable descriptions of placement changes.
+
+use super::message::{AnalyzerEvent, Message, Request, Timer};
+use super::report::{PlacementChange, PlacementReport};
+use alloc::format;
+use alloc::string::String;
+use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
+use shardlab_base::number::pluralize;
+use shardlab_base::number::{DisplayUnit, Number};
+use shardlab_base::{NodeId, NodeTable};
+
+#[must_use]
+pub fn message(message: &Message, _: &NodeTable) -> String {
+    match *message {}
+}
+
+#[must_use]
+pub fn timer(timer: Timer) -> &'static str {
+    match timer {}
+}
+
+#[must_use]
+pub fn request(request: &Request) -> String {
+    match request {
+        Request::ApplyChange(_) => String::from("change the paper"),
+    }
+}
+
+#[must_use]
+pub fn describe_report(report: &PlacementReport) -> String {
+    let change = describe_change(report);
+    if matches!(report.change, PlacementChange::Initial) {
+        return change;
+    }
+    let millionths = i64::from(report.moved) * 1_000_000 / i64::from(report.keys.max(1));
+    format!("{change} ({})", Number { millionths, unit: DisplayUnit::Share }.format())
+}
+
+#[must_use]
+pub fn describe_change(report: &PlacementReport) -> String {
+    let moved = format!("{} of {} keys move", report.moved, report.keys);
+    match &report.change {
+        PlacementChange::Initial => {
+            format!(
+                "{} on {}",
+                pluralize(report.keys, "key"),
+                pluralize(report.nodes.len(), "node")
+            )
+        }
+        PlacementChange::Join(name, _) => format!("{name} comes: {moved}"),
+        PlacementChange::Leave(name) => format!("{name} goes: {moved}"),
+        PlacementChange::Weight(name, weight) => {
+            format!("{name} weighs {}.{:02}: {moved}", weight / 100, weight % 100)
+        }
+        PlacementChange::Split(at) => format!("split at {at}: {moved}"),
+        PlacementChange::Merge(at) => format!("merge at {at}: {moved}"),
+        PlacementChange::Assign(key, name) => format!("{key} goes to {name}: {moved}"),
+    }
+}
+
+#[must_use]
+pub fn event(event: &AnalyzerEvent, _: &NodeTable) -> EventDescription {
+    match event {
+        AnalyzerEvent::Analyzed(report) => {
+            EventDescription::new(TimelineLane::Protocol, "surveyed", describe_report(report))
+        }
+    }
+}
+
+/// This lab has no `when` triggers.
+#[must_use]
+pub fn trigger(event: &AnalyzerEvent, _: NodeId) -> Option<(&'static str, NodeId)> {
+    match event {
+        AnalyzerEvent::Analyzed(_) => None,
+    }
+}
+
+/// Markers omit the key counts, which differ between analyses of the same change.
+#[must_use]
+pub fn marker(event: &AnalyzerEvent) -> TimelineMarker {
+    match event {
+        AnalyzerEvent::Analyzed(report) if report.change == PlacementChange::Initial => {
+            TimelineMarker::Hidden
+        }
+        AnalyzerEvent::Analyzed(_) => TimelineMarker::PrefixOnly,
+    }
+}

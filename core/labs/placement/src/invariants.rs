@@ -1,0 +1,3 @@
+//! This lab has no invariants.
+
+pub use shardlab_runtime::lab::{NoInvariant, NoMonitor};

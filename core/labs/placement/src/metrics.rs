@@ -1,0 +1,110 @@
+//! Metrics derived from the latest placement report.
+
+use super::message::AnalyzerEvent;
+use super::report::PlacementReport;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::number::{DisplayUnit, Number, fraction_millionths, imbalance, to_millionths};
+use shardlab_base::{NodeId, Time};
+use shardlab_runtime::lab::MetricsCollector;
+use shardlab_runtime::metric::CommonMetrics;
+
+#[derive(Clone, Debug, Default)]
+pub struct PlacementMetrics {
+    pub report: Option<Rc<PlacementReport>>,
+}
+
+impl MetricsCollector for PlacementMetrics {
+    type Event = AnalyzerEvent;
+
+    fn record_event(
+        &mut self,
+        _: NodeId,
+        _: Time,
+        seq: u32,
+        event: &AnalyzerEvent,
+        common: &mut CommonMetrics,
+    ) {
+        match event {
+            AnalyzerEvent::Analyzed(report) => {
+                self.report = Some(report.clone());
+                common.last_rebalance_seq = Some(seq);
+            }
+        }
+    }
+
+    fn evidence(&self, metric: &str, common: &CommonMetrics) -> Option<u32> {
+        match metric {
+            "moved" | "moved-keys" | "balance" | "spread" | "receiving-nodes" => {
+                common.last_rebalance_seq
+            }
+            _ => None,
+        }
+    }
+
+    fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
+        let needs_keys =
+            matches!(metric, "moved" | "moved-keys" | "balance" | "spread" | "hottest");
+        let is_empty = self.report.as_deref().is_some_and(|report| report.keys == 0);
+        (needs_keys && is_empty).then_some("no key was placed")
+    }
+
+    // Analyzed nodes are not simulated, so they are looked up by name.
+    fn object_metric(&self, metric: &str, name: &str) -> Option<Number> {
+        let report = self.report.as_deref()?;
+        let load = report.nodes.iter().find(|load| *load.name == *name)?;
+        let keys = u64::from(load.keys);
+        match metric {
+            "keys" => Some(Number::count(keys)),
+            "share" => Some(Number::share(fraction_millionths(keys, u64::from(report.keys)))),
+            "arc" => Some(Number::share(i64::from(load.share))),
+            _ => None,
+        }
+    }
+
+    // The maximum across clusters; `None` before the first report.
+    fn aggregate<'m>(
+        metric: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        _: Time,
+    ) -> Option<Number> {
+        let max_of = |f: &dyn Fn(&PlacementReport) -> i64| {
+            clusters.clone().filter_map(|m| m.report.as_deref()).map(f).max()
+        };
+        let keys = |report: &PlacementReport| u64::from(report.keys);
+        let (value, unit): (&dyn Fn(&PlacementReport) -> i64, DisplayUnit) = match metric {
+            "keys" => (&|f| to_millionths(keys(f)), DisplayUnit::Count),
+            "moved" => (&|f| fraction_millionths(f.total_moved, keys(f)), DisplayUnit::Share),
+            "moved-keys" => (&|f| to_millionths(f.total_moved), DisplayUnit::Count),
+            // There is no theoretical value for explicitly directed moves.
+            "expected-moved"
+                if max_of(&|f| i64::from(f.total_expected > 0 || f.total_moved == 0))
+                    == Some(0) =>
+            {
+                return None;
+            }
+            "expected-moved" => (&|f| f.total_expected as i64, DisplayUnit::Share),
+            "fan-out" => (&|f| i64::from(f.effective_fan_out()) * 1_000, DisplayUnit::Ratio),
+            "memory" => (&|f| to_millionths(f.routing_bytes), DisplayUnit::Bytes),
+            "distinct" => (&|f| to_millionths(f.distinct), DisplayUnit::Count),
+            "hottest" => (&|f| fraction_millionths(f.hottest, keys(f)), DisplayUnit::Share),
+            "receiving-nodes" => (&|f| to_millionths(f.receivers.into()), DisplayUnit::Count),
+            "balance" => (&|f| balance_and_spread(f).0, DisplayUnit::Ratio),
+            "spread" => (&|f| balance_and_spread(f).1, DisplayUnit::Ratio),
+            _ => return None,
+        };
+        max_of(value).map(|millionths| Number { millionths, unit })
+    }
+}
+
+/// Max/mean load and coefficient of variation, in millionths, with loads normalized by weight.
+#[must_use]
+pub fn balance_and_spread(report: &PlacementReport) -> (i64, i64) {
+    let max_weight = report.nodes.iter().map(|load| u64::from(load.weight)).fold(1, u64::max);
+    let normalized: Vec<u64> = report
+        .nodes
+        .iter()
+        .map(|load| u64::from(load.keys) * max_weight / u64::from(load.weight.max(1)))
+        .collect();
+    imbalance(&normalized)
+}

@@ -1,0 +1,85 @@
+//! Placement changes and reports of their effects.
+
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use shardlab_base::hash::tagged;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PlacementChange {
+    Initial,
+    /// Node name and weight in hundredths.
+    Join(Rc<str>, u32),
+    Leave(Rc<str>),
+    Weight(Rc<str>, u32),
+    /// Starts a new range at this key.
+    Split(Rc<str>),
+    /// Merges the range that starts at this key into its predecessor.
+    Merge(Rc<str>),
+    /// Assigns the partition containing a key to a node.
+    Assign(Rc<str>, Rc<str>),
+}
+
+tagged!(PlacementChange {
+    0 Initial,
+    1 Join(a, b),
+    2 Leave(a),
+    3 Weight(a, b),
+    4 Split(a),
+    5 Merge(a),
+    6 Assign(a, b),
+});
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct NodeKeyLoad {
+    pub name: Rc<str>,
+    /// In hundredths.
+    pub weight: u32,
+    pub keys: u32,
+    /// Fraction of the key space owned, in millionths, regardless of the actual keys.
+    pub share: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct PlacementReport {
+    pub change: PlacementChange,
+    pub keys: u32,
+    /// Keys moved by this change.
+    pub moved: u32,
+    /// Keys moved by all changes so far.
+    pub total_moved: u64,
+    /// Theoretical fraction of keys moved by all changes so far, in millionths.
+    pub total_expected: u64,
+    /// Source, destination and key count. Nodes are indexes into `nodes`; `nodes.len()` denotes
+    /// `removed_node`.
+    pub moves: Vec<(u32, u32, u32)>,
+    pub nodes: Vec<NodeKeyLoad>,
+    pub removed_node: Option<Rc<str>>,
+    /// Mean number of nodes per range query, in thousandths.
+    pub fan_out: u32,
+    pub routing_bytes: u64,
+    /// Estimated number of distinct keys.
+    pub distinct: u64,
+    /// Upper bound on the count of the most frequent key.
+    pub hottest: u64,
+    /// Number of nodes that received keys in this change.
+    pub receivers: u32,
+    /// If keys have a random prefix, the fan-out of a range query over their suffix.
+    pub salted_fan_out: UnhashedMetric,
+}
+
+impl PlacementReport {
+    /// Prefers `salted_fan_out`, because ranges of random prefixes are never queried.
+    #[must_use]
+    pub fn effective_fan_out(&self) -> u32 {
+        self.salted_fan_out.0.unwrap_or(self.fan_out)
+    }
+}
+
+/// Excluded from the trace hash, to keep the hashes of existing scenarios stable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnhashedMetric(pub Option<u32>);
+
+impl Hash for UnhashedMetric {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}

@@ -1,0 +1,282 @@
+//! UI views of a placement analysis, and the strategy comparison table.
+
+use super::analyzer::PlacementAnalyzer;
+use super::display::describe_change;
+use super::metrics::balance_and_spread;
+use super::report::PlacementReport;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::NodeId;
+use shardlab_base::hash::{HashFunction, StableHasher};
+use shardlab_base::number::{DisplayUnit, Number};
+use shardlab_placement::explain::hash_space;
+use shardlab_placement::keys::{DENSITY_BUCKETS, density_bucket};
+use shardlab_placement::ring::HashSpace;
+use shardlab_placement::{Placement, PlacementMap};
+use shardlab_runtime::lab::ClusterView;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct NodeLoadView {
+    pub name: String,
+    /// Local to this analysis; not a simulator node.
+    pub node: NodeId,
+    /// In hundredths.
+    pub weight: u32,
+    pub keys: u32,
+    /// Fraction of the key space owned, in millionths.
+    pub share: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct KeyRangeView {
+    /// Inclusive.
+    pub start: String,
+    pub node: NodeId,
+    pub keys: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct SampledKey {
+    pub key: String,
+    /// Position on the 64-bit ring under the strategy's hash function.
+    pub position: u64,
+    pub node: NodeId,
+    /// The owner before the last change.
+    pub previous_node: NodeId,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct AnalysisView {
+    pub name: String,
+    pub strategy: &'static str,
+    pub nodes: Vec<NodeLoadView>,
+    pub keys: u32,
+    /// Maximum keys per node under bounded loads.
+    pub bound: Option<u32>,
+    /// Keys moved by the last change.
+    pub moved: u32,
+    pub total_moved: u64,
+    /// Theoretical fraction of keys moved by all changes so far, in millionths.
+    pub total_expected: u64,
+    /// Description of the last change.
+    pub change: String,
+    /// Source, destination and key count for the last change.
+    pub moves: Vec<(String, String, u32)>,
+    /// Max/mean load, normalized by weight.
+    pub balance: Number,
+    /// Coefficient of variation of the load.
+    pub spread: Number,
+    /// Mean number of nodes per range query, in thousandths.
+    pub fan_out: u32,
+    pub routing_bytes: u64,
+    /// Ring tokens in position order; empty for other strategies.
+    pub points: Vec<(u64, NodeId)>,
+    /// Empty unless the strategy has fixed slots.
+    pub slot_owners: Vec<NodeId>,
+    /// In key order; empty unless range-partitioned.
+    pub ranges: Vec<KeyRangeView>,
+    /// Key counts in 360 equal arcs of the ring.
+    pub density: Vec<u32>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ComparisonRow {
+    pub name: String,
+    pub strategy: &'static str,
+    /// In the order of `COLUMNS`.
+    pub cells: Vec<Number>,
+}
+
+/// Heading and description of each comparison column.
+pub const COLUMNS: [(&str, &str); 6] = [
+    ("balance", "max/mean load: the most keys on a node, over the mean"),
+    ("spread", "deviation of the nodes' keys over their mean"),
+    ("moved when one joins", "share of the keys that one more node would move"),
+    ("moved when one leaves", "share of the keys that the first node's leaving would move"),
+    ("fan-out", "nodes that a query for neighbouring keys asks"),
+    ("memory", "bytes that a router must remember"),
+];
+
+/// Scenario syntax of every strategy that accepts arbitrary keys.
+pub const STRATEGIES: [&str; 13] = [
+    "modulo",
+    "ring, 150 vnodes",
+    "rendezvous",
+    "skeleton",
+    "jump",
+    "maglev",
+    "multiprobe",
+    "bounded",
+    "anchor",
+    "slots",
+    "logical",
+    "range",
+    "directory",
+];
+
+/// The arguments of a `place` statement for each strategy.
+#[must_use]
+pub fn all_strategies(nodes: usize) -> Vec<String> {
+    let statement = |strategy: &str| {
+        let (name, rest) = strategy.split_once(',').unwrap_or((strategy, ""));
+        let comma = if rest.is_empty() { "" } else { "," };
+        alloc::format!("{name}: {name}, {nodes} nodes{comma}{rest}")
+    };
+    STRATEGIES.into_iter().map(statement).collect()
+}
+
+fn analyzer(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<&PlacementAnalyzer> {
+    cluster.nodes().find_map(|node| cluster.machine(node))
+}
+
+#[must_use]
+pub fn named_moves(report: &PlacementReport) -> Vec<(String, String, u32)> {
+    let name = |index: u32| {
+        let load = report.nodes.get(index as usize).map(|load| &load.name);
+        load.or(report.removed_node.as_ref()).map_or_else(String::new, ToString::to_string)
+    };
+    report.moves.iter().map(|(from, to, count)| (name(*from), name(*to), *count)).collect()
+}
+
+/// `None` if the cluster is not a placement analysis.
+#[must_use]
+pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<AnalysisView> {
+    let analyzer = analyzer(cluster)?;
+    let report = analyzer.report()?;
+    let hash_space = hash_space(analyzer.placement());
+    let keys = analyzer.keys();
+    // The precomputed density assumes XXH3; recompute it for other hash functions.
+    let mut density = keys.density().to_vec();
+    density.resize(DENSITY_BUCKETS, 0);
+    if let Some(hash_space) =
+        hash_space.filter(|hash_space| *hash_space != HashSpace::Wide(HashFunction::Xxh3))
+    {
+        density.fill(0);
+        for index in 0..keys.len() {
+            density[density_bucket(hash_space.position(keys.hashed_key(index)))] += 1;
+        }
+    }
+    let mut ranges = Vec::new();
+    if let PlacementMap::Range(range) = analyzer.placement() {
+        let counts = range.counts(keys);
+        ranges = range
+            .partitions()
+            .iter()
+            .zip(counts)
+            .map(|(partition, keys)| KeyRangeView {
+                start: String::from_utf8_lossy(&partition.start).into_owned(),
+                node: partition.node,
+                keys,
+            })
+            .collect();
+    }
+    let (balance, spread) = balance_and_spread(report);
+    let ratio = |millionths| Number { millionths, unit: DisplayUnit::Ratio };
+    Some(AnalysisView {
+        balance: ratio(balance),
+        spread: ratio(spread),
+        name: String::from(cluster.name()),
+        strategy: analyzer.strategy().keyword(),
+        nodes: report
+            .nodes
+            .iter()
+            .zip(analyzer.nodes())
+            .map(|(load, (node, _))| NodeLoadView {
+                name: load.name.to_string(),
+                node: *node,
+                weight: load.weight,
+                keys: load.keys,
+                share: load.share,
+            })
+            .collect(),
+        keys: report.keys,
+        bound: match analyzer.placement() {
+            PlacementMap::Bounded(bounded) => Some(bounded.bound(report.keys)),
+            _ => None,
+        },
+        moved: report.moved,
+        total_moved: report.total_moved,
+        total_expected: report.total_expected,
+        change: describe_change(report),
+        moves: named_moves(report),
+        fan_out: report.effective_fan_out(),
+        routing_bytes: report.routing_bytes,
+        points: analyzer.placement().points().to_vec(),
+        slot_owners: analyzer.placement().partition_owners().to_vec(),
+        ranges,
+        density,
+    })
+}
+
+/// A cheap hash that changes whenever `analysis_view` does.
+#[must_use]
+pub fn fingerprint(cluster: ClusterView<'_, PlacementAnalyzer>) -> u64 {
+    let report = analyzer(cluster).and_then(PlacementAnalyzer::report);
+    report.map_or(0, |report| StableHasher::of(&**report))
+}
+
+/// At most `limit` evenly sampled keys.
+#[must_use]
+pub fn sample_keys(cluster: ClusterView<'_, PlacementAnalyzer>, limit: usize) -> Vec<SampledKey> {
+    let Some(analyzer) = analyzer(cluster) else { return Vec::new() };
+    let (keys, hash_space) = (analyzer.keys(), hash_space(analyzer.placement()));
+    let step = keys.len().div_ceil(limit.max(1)).max(1);
+    (0..keys.len())
+        .step_by(step)
+        .map(|index| SampledKey {
+            key: String::from_utf8_lossy(keys.key(index)).into_owned(),
+            position: hash_space
+                .map_or_else(|| keys.positions()[index], |c| c.position(keys.hashed_key(index))),
+            node: analyzer.owners()[index],
+            previous_node: analyzer.previous_owners()[index],
+        })
+        .collect()
+}
+
+/// Simulates a join and a leave on copies of the placement.
+#[must_use]
+pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<ComparisonRow> {
+    let analyzer = analyzer(cluster)?;
+    let report = analyzer.report()?;
+    let (balance, spread) = balance_and_spread(report);
+    let (joins, leaves) = analyzer.join_and_leave_movement();
+    let number = |millionths, unit| Number { millionths, unit };
+    Some(ComparisonRow {
+        name: String::from(cluster.name()),
+        strategy: analyzer.strategy().keyword(),
+        cells: alloc::vec![
+            number(balance, DisplayUnit::Ratio),
+            number(spread, DisplayUnit::Ratio),
+            number(i64::from(joins), DisplayUnit::Share),
+            number(i64::from(leaves), DisplayUnit::Share),
+            number(i64::from(report.effective_fan_out()) * 1_000, DisplayUnit::Ratio),
+            number(report.routing_bytes as i64 * 1_000_000, DisplayUnit::Bytes),
+        ],
+    })
+}
+
+/// Runs up to `count` lookups for the caller to time, fewer if keys are very long. Returns the
+/// number run and a checksum that keeps them from being optimized away.
+#[must_use]
+pub fn benchmark_lookups(
+    cluster: ClusterView<'_, PlacementAnalyzer>,
+    count: usize,
+) -> (usize, u64) {
+    const MAX_KEY_BYTES: usize = 16 << 20;
+    let Some(analyzer) = analyzer(cluster) else { return (0, 0) };
+    let (keys, placement) = (analyzer.keys(), analyzer.placement());
+    if keys.is_empty() {
+        return (0, 0);
+    }
+    let (mut sum, mut bytes) = (0, 0);
+    for done in 0..count {
+        let hashed_key = keys.hashed_key(done % keys.len());
+        bytes += hashed_key.key.len();
+        if bytes > MAX_KEY_BYTES {
+            return (done, sum);
+        }
+        sum += placement.owner(hashed_key).map_or(0, |node| u64::from(node.0));
+    }
+    (count, sum)
+}

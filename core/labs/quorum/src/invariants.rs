@@ -1,0 +1,333 @@
+//! Checks the quorum invariants against trace events.
+//!
+//! Writes are identified by their client-assigned versions and dots. An invariant that a run never
+//! exercises is reported as untested rather than as holding.
+
+mod disks;
+mod operations;
+mod overlap;
+mod state;
+
+use super::message::QuorumEvent;
+use super::metrics::QuorumMetrics;
+use super::record::Cells;
+use crate::Process;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
+use shardlab_base::{NodeId, NodeTable, Time};
+use shardlab_runtime::lab::CheckInput;
+use shardlab_runtime::lab::Invariant;
+/// No separate monitor: `QuorumMetrics` drives the checker.
+pub use shardlab_runtime::lab::NoMonitor;
+use shardlab_storage::{CowMap, Key};
+use state::{KeyState, PendingOp};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum QuorumInvariant {
+    /// A read whose quorum intersects that of the last acknowledged write observes it.
+    ReadsLatestWrite,
+    /// An acknowledged write survives unless every disk that acknowledged it is lost.
+    Durability,
+    /// The replicas of each key hold the same values at the end of the run.
+    Converged,
+    /// A read whose quorum intersects that of a delete never returns the deleted value.
+    NoResurrection,
+}
+
+impl Invariant<Process> for QuorumInvariant {
+    fn from_keyword(word: &str) -> Option<Self> {
+        Some(match word {
+            "sees-last" => Self::ReadsLatestWrite,
+            "kept" => Self::Durability,
+            "converged" => Self::Converged,
+            "deleted-stays" => Self::NoResurrection,
+            _ => return None,
+        })
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        match self {
+            Self::Converged => true,
+            Self::ReadsLatestWrite | Self::Durability | Self::NoResurrection => false,
+        }
+    }
+
+    fn holds(self, store: CheckInput<'_, NoMonitor, QuorumMetrics>) -> bool {
+        store.metrics.checker.holds(self)
+    }
+
+    fn vacuous_reason(
+        self,
+        store: CheckInput<'_, NoMonitor, QuorumMetrics>,
+    ) -> Option<&'static str> {
+        store.metrics.checker.untested_reason(self)
+    }
+
+    fn describe(
+        self,
+        stores: &[CheckInput<'_, NoMonitor, QuorumMetrics>],
+        _: &NodeTable,
+    ) -> String {
+        let worst = stores.iter().find(|store| !self.holds(**store)).or(stores.first());
+        worst.map_or_else(String::new, |store| store.metrics.checker.summary(self))
+    }
+
+    fn evidence(self, stores: &[CheckInput<'_, NoMonitor, QuorumMetrics>]) -> Vec<u32> {
+        let broken = stores.iter().flat_map(|store| store.metrics.checker.violations());
+        broken.filter(|it| it.invariant == self).map(|it| it.seq).take(1).collect()
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Violation {
+    pub invariant: QuorumInvariant,
+    /// Sequence number of the event that exposed the violation.
+    pub seq: u32,
+    pub message: String,
+}
+
+/// How often each invariant was exercised.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct InvariantCoverage {
+    /// Reads required to observe the last write.
+    pub reads: u64,
+    /// The subset of `reads` served by a local quorum.
+    pub local_reads: u64,
+    /// The subset of `reads` that missed the write.
+    pub stale_reads: u64,
+    /// Copies of acknowledged writes that were lost.
+    pub losses: u64,
+    /// Acknowledged writes that lost every copy to disk faults; not a violation.
+    pub total_losses: u64,
+    /// Times a key converged after diverging for at least `MIN_DIVERGENCE`.
+    pub reconverged: u64,
+    /// Reads required to observe a delete.
+    pub deletes: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct QuorumChecker {
+    keys: CowMap<KeyState>,
+    pending: BTreeMap<(NodeId, u32), PendingOp>,
+    coverage: InvariantCoverage,
+    divergent_count: u64,
+    violations: Vec<Violation>,
+    violation_count: u64,
+}
+
+/// Beyond this limit only the first violation of each invariant is recorded.
+const MAX_VIOLATIONS: usize = 16;
+
+impl QuorumChecker {
+    #[must_use]
+    pub fn violations(&self) -> &[Violation] {
+        &self.violations
+    }
+
+    #[must_use]
+    pub fn coverage(&self) -> InvariantCoverage {
+        self.coverage
+    }
+
+    /// Number of keys whose replicas currently disagree.
+    #[must_use]
+    pub fn divergent_count(&self) -> u64 {
+        self.divergent_count
+    }
+
+    /// Event sequence number of the first `ReadsLatestWrite` violation.
+    #[must_use]
+    pub fn first_stale_read(&self) -> Option<u32> {
+        self.violations
+            .iter()
+            .find(|it| it.invariant == QuorumInvariant::ReadsLatestWrite)
+            .map(|it| it.seq)
+    }
+
+    /// Keys whose replicas disagree, with each replica's values.
+    pub fn divergent_keys(&self) -> impl Iterator<Item = (&Key, &[(NodeId, Rc<Cells>)])> {
+        let divergent_keys = self.keys.iter().filter(|state| state.divergent_since.is_some());
+        divergent_keys.map(|state| (&state.key, &*state.holders))
+    }
+
+    #[must_use]
+    pub fn holds(&self, invariant: QuorumInvariant) -> bool {
+        match invariant {
+            QuorumInvariant::Converged => self.divergent_count == 0,
+            invariant => !self.violations.iter().any(|violation| violation.invariant == invariant),
+        }
+    }
+
+    #[must_use]
+    pub fn untested_reason(&self, invariant: QuorumInvariant) -> Option<&'static str> {
+        if !self.holds(invariant) {
+            return None;
+        }
+        let coverage = self.coverage;
+        let (count, message) = match invariant {
+            QuorumInvariant::ReadsLatestWrite => (
+                coverage.reads,
+                "no read followed an acknowledged write whose copies it overlapped",
+            ),
+            QuorumInvariant::Durability => {
+                (coverage.losses, "no copy of an acknowledged write was lost")
+            }
+            QuorumInvariant::Converged => {
+                (coverage.reconverged, "no home was behind for a tenth of a second and caught up")
+            }
+            QuorumInvariant::NoResurrection => {
+                (coverage.deletes, "no read followed a delete that it had to see")
+            }
+        };
+        (count == 0).then_some(message)
+    }
+
+    /// The first violation, or a coverage summary if there is none.
+    #[must_use]
+    pub fn summary(&self, invariant: QuorumInvariant) -> String {
+        if let Some(first) =
+            self.violations.iter().find(|violation| violation.invariant == invariant)
+        {
+            return first.message.clone();
+        }
+        let InvariantCoverage { reads, losses, total_losses, reconverged, deletes, .. } =
+            self.coverage;
+        match invariant {
+            QuorumInvariant::ReadsLatestWrite => {
+                format!("{} had to see the last write, and saw it", pluralize(reads, "read"))
+            }
+            QuorumInvariant::Durability if total_losses > 0 => {
+                let (lost, writes) =
+                    (pluralize(losses, "copy"), pluralize(total_losses, "acknowledged write"));
+                format!("{lost} lost, and {writes} with all that had it")
+            }
+            QuorumInvariant::Durability => {
+                format!("{} lost, and no acknowledged write", pluralize(losses, "copy"))
+            }
+            QuorumInvariant::Converged => {
+                let divergent_count = pluralize(self.divergent_count, "key");
+                format!("{divergent_count} whose homes differ, {reconverged} that agree again")
+            }
+            QuorumInvariant::NoResurrection => {
+                format!("{} after a delete, and none found the value", pluralize(deletes, "read"))
+            }
+        }
+    }
+
+    fn report_violation(&mut self, invariant: QuorumInvariant, seq: u32, message: String) {
+        self.violation_count += 1;
+        let already_reported =
+            self.violations.iter().any(|violation| violation.invariant == invariant);
+        if self.violations.len() < MAX_VIOLATIONS || !already_reported {
+            self.violations.push(Violation { invariant, seq, message });
+        }
+    }
+
+    fn key_state(&mut self, key: &Key) -> &mut KeyState {
+        self.keys.get_or_insert_with(key, || KeyState::new(key))
+    }
+
+    pub fn observe(&mut self, node: NodeId, at: Time, seq: u32, event: &QuorumEvent) {
+        match event {
+            QuorumEvent::ReadInvoked { op, key, required } => {
+                self.on_invoke((node, *op), key, None, (*required, false))
+            }
+            QuorumEvent::WriteInvoked(it) => {
+                self.on_invoke(
+                    (node, it.op),
+                    &it.key,
+                    Some(it.version),
+                    (it.required, it.hints_count),
+                );
+            }
+            QuorumEvent::VersionRaised { op, version } => {
+                if let Some(pending) = self.pending.get_mut(&(node, *op)) {
+                    pending.write_version = Some(*version);
+                }
+            }
+            QuorumEvent::Coordinated(write) => self.on_coordinated(write, at, seq),
+            QuorumEvent::WriteAcked { op, dot, copies, hints } => {
+                self.on_write_acked((node, *op), *dot, *copies, *hints, seq);
+            }
+            QuorumEvent::Abandoned { op } => self.on_abandoned((node, *op)),
+            QuorumEvent::LocalQuorumUsed { op, replicas } => {
+                if let Some(pending) = self.pending.get_mut(&(node, *op)) {
+                    pending.local_replicas = Some(replicas.clone());
+                }
+            }
+            QuorumEvent::ReadCompleted { op, versions, alive, copies } => {
+                self.on_read_completed((node, *op), versions, *alive, *copies, seq);
+            }
+            QuorumEvent::Stored(record, _) => self.on_stored(node, record, at, seq),
+            QuorumEvent::HintStored { number, record, .. } => {
+                let state = self.key_state(&record.key);
+                state.hints.retain(|(hint_holder, hint_id, _)| {
+                    (*hint_holder, *hint_id) != (node, *number)
+                });
+                state.hints.push((node, *number, record.cells.clone()));
+                state.mark_restored(node, &record.cells);
+            }
+            QuorumEvent::HintDelivered { number, key, .. } => {
+                let state = self.key_state(key);
+                state.hints.retain(|(hint_holder, hint_id, _)| {
+                    (*hint_holder, *hint_id) != (node, *number)
+                });
+            }
+            QuorumEvent::HintsExpired { numbers } => {
+                // Hint expiry is not a disk fault, so it cannot excuse a lost write.
+                let is_expired = |hint_holder: NodeId, number: u64| {
+                    hint_holder == node && numbers.contains(&number)
+                };
+                let mut keys = Vec::new();
+                self.keys.for_each_mut(|state| {
+                    let before = state.hints.len();
+                    state
+                        .hints
+                        .retain(|(hint_holder, number, _)| !is_expired(*hint_holder, *number));
+                    if state.hints.len() < before {
+                        keys.push(state.key.clone());
+                    }
+                });
+                for key in keys {
+                    self.check_durability(&key, seq);
+                }
+            }
+            QuorumEvent::TombstonePurged(record) => self.on_tombstone_purged(node, record, at),
+            QuorumEvent::Removed(key) => {
+                let state = self.key_state(key);
+                state.holders.retain(|(holder, _)| *holder != node);
+                self.update_divergence(key, at);
+            }
+            QuorumEvent::Booted(it) => {
+                self.register_preloaded(&it.records, &it.replicas);
+                self.on_boot(node, (&it.records, &it.hints), it.wiped, at, seq);
+            }
+            QuorumEvent::QuorumFailed { .. }
+            | QuorumEvent::Siblings { .. }
+            | QuorumEvent::ReadRepair { .. }
+            | QuorumEvent::TreesCompared { .. } => {}
+        }
+    }
+
+    /// Abandons the pending operations of a client that has stopped.
+    pub fn on_process_exit(&mut self, node: NodeId) {
+        let abandoned: Vec<(NodeId, u32)> =
+            self.pending.keys().filter(|(client, _)| *client == node).copied().collect();
+        for op_id in abandoned {
+            self.on_abandoned(op_id);
+        }
+    }
+
+    fn on_abandoned(&mut self, op_id: (NodeId, u32)) {
+        if let Some(pending) = self.pending.remove(&op_id)
+            && pending.write_version.is_some()
+        {
+            let state = self.key_state(&pending.key);
+            state.pending_writes = state.pending_writes.saturating_sub(1);
+        }
+    }
+}

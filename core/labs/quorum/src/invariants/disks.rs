@@ -1,0 +1,184 @@
+//! Tracks disk contents to check durability and convergence.
+
+use super::overlap::DiskCounts;
+use super::state::{
+    AckedWrite, KeyState, PendingOp, has_acked_write, is_on_any_disk, record_losses,
+};
+use super::{QuorumChecker, QuorumInvariant};
+use crate::record::{Cells, Record, newest};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_storage::{Key, Version};
+
+/// Shorter divergence is ordinary replication lag and does not count as coverage.
+const MIN_DIVERGENCE: Duration = Duration::millis(100);
+
+impl QuorumChecker {
+    pub(super) fn on_stored(&mut self, node: NodeId, record: &Record, at: Time, seq: u32) {
+        let state = self.key_state(&record.key);
+        match state.holders.iter_mut().find(|(holder, _)| *holder == node) {
+            Some((_, cells)) => *cells = record.cells.clone(),
+            None => state.holders.push((node, record.cells.clone())),
+        }
+        state.mark_restored(node, &record.cells);
+        self.check_durability(&record.key, seq);
+        self.update_divergence(&record.key, at);
+    }
+
+    pub(super) fn on_tombstone_purged(&mut self, node: NodeId, record: &Record, at: Time) {
+        let state = self.key_state(&record.key);
+        state.holders.retain(|(holder, _)| *holder != node);
+        state.purged.join(record.cells.context());
+        let last = newest(&record.cells).map_or(Version(0), |cell| cell.version);
+        state.max_purged_version = state.max_purged_version.max(last);
+        let replaced = &state.replaced;
+        state.acked.retain(|acked| !has_acked_write(&record.cells, acked, replaced));
+        self.update_divergence(&record.key, at);
+    }
+
+    /// Applies a destructive `change` to every key and counts the lost copies. `detected` is true
+    /// for a wipe, which the node notices.
+    fn apply_loss(&mut self, seq: u32, detected: bool, change: impl Fn(&mut KeyState)) {
+        let (mut lost, mut losses) = (Vec::new(), 0);
+        let pending = self.pending_write_disks();
+        self.keys.for_each_mut(|state| {
+            let disks = |state: &KeyState| -> Vec<Vec<NodeId>> {
+                let has = |acked: &AckedWrite| {
+                    state.disks(|cells| has_acked_write(cells, acked, &state.replaced))
+                };
+                state.acked.iter().map(has).collect()
+            };
+            let before = disks(state);
+            let disk_counts = |state: &KeyState| -> Vec<DiskCounts> {
+                let last = state
+                    .last
+                    .iter()
+                    .map(|last| last.copies.count_on_disks(&state.holders, last.dot));
+                let deleted = state.deleted.iter();
+                last.chain(
+                    deleted.map(|it| it.copies.count_on_disks(&state.holders, it.deleted_by)),
+                )
+                .collect()
+            };
+            let counts_before = disk_counts(state);
+            change(state);
+            let counts_after = disk_counts(state);
+            let last = state.last.iter_mut().map(|last| &mut last.copies);
+            let copies = last.chain(state.deleted.iter_mut().map(|deleted| &mut deleted.copies));
+            for ((copies, before), after) in copies.zip(counts_before).zip(counts_after) {
+                copies.record_loss(before, after, detected);
+            }
+            let after = disks(state);
+            for ((acked, before), after) in state.acked.iter_mut().zip(before).zip(after) {
+                let newly_lost = record_losses(&mut acked.lost, &before, &after);
+                losses += newly_lost;
+                if newly_lost > 0 && after.is_empty() {
+                    lost.push(state.key.clone());
+                }
+            }
+        });
+        self.coverage.losses += losses;
+        let after = self.pending_write_disks();
+        for ((pending, before), after) in self.pending.values_mut().zip(pending).zip(after) {
+            record_losses(&mut pending.lost, &before, &after);
+        }
+        for key in lost {
+            self.check_durability(&key, seq);
+        }
+    }
+
+    /// For each pending operation, the disks that hold its write.
+    fn pending_write_disks(&self) -> Vec<Vec<NodeId>> {
+        let disks_of = |pending: &PendingOp| {
+            let state = self.keys.get(&pending.key)?;
+            let covers = |cells: &Cells| {
+                pending.attempts.iter().any(|attempt| cells.context().covers(attempt.dot))
+            };
+            Some(state.disks(covers))
+        };
+        self.pending.values().map(|pending| disks_of(pending).unwrap_or_default()).collect()
+    }
+
+    /// Records each key's replicas and treats records that no client wrote as preloaded.
+    pub(super) fn register_preloaded(&mut self, records: &[Record], replicas: &[Rc<[NodeId]>]) {
+        for (record, replicas) in records.iter().zip(replicas) {
+            let state = self.key_state(&record.key);
+            state.replicas = replicas.clone();
+            if state.writes_started == 0 && state.holders.is_empty() {
+                state.register_preloaded(replicas, &record.cells);
+            }
+        }
+    }
+
+    /// Reconciles the model with a node's disk at startup; anything missing counts as lost.
+    pub(super) fn on_boot(
+        &mut self,
+        node: NodeId,
+        (records, hints): (&[Record], &[(u64, Record)]),
+        detected: bool,
+        at: Time,
+        seq: u32,
+    ) {
+        let found: BTreeMap<(u64, &str), &Rc<Cells>> = records
+            .iter()
+            .map(|record| ((record.key.position(), record.key.text()), &record.cells))
+            .collect();
+        self.apply_loss(seq, detected, |state| {
+            state.holders.retain(|(holder, _)| *holder != node);
+            if let Some(cells) = found.get(&(state.key.position(), state.key.text())) {
+                state.holders.push((node, (*cells).clone()));
+            }
+            let survives = |number: u64| hints.iter().any(|(hint_id, _)| *hint_id == number);
+            state
+                .hints
+                .retain(|(hint_holder, number, _)| *hint_holder != node || survives(*number));
+        });
+        let keys: Vec<Key> = self.keys.iter().map(|state| state.key.clone()).collect();
+        for key in keys {
+            self.update_divergence(&key, at);
+        }
+    }
+
+    /// Reports acknowledged writes that are on no disk although fewer disks failed than
+    /// acknowledged them.
+    pub(super) fn check_durability(&mut self, key: &Key, seq: u32) {
+        let state = self.key_state(key);
+        let is_lost = |acked: &AckedWrite| !is_on_any_disk(state, acked);
+        let lost: Vec<AckedWrite> =
+            state.acked.iter().filter(|acked| is_lost(acked)).cloned().collect();
+        if lost.is_empty() {
+            return;
+        }
+        state.acked.retain(|acked| !lost.iter().any(|lost| lost.dot == acked.dot));
+        let (unexcused, excused): (Vec<_>, Vec<_>) =
+            lost.iter().partition(|acked| (acked.lost.len() as u32) < acked.copies);
+        self.coverage.total_losses += excused.len() as u64;
+        for acked in unexcused {
+            let message = format!(
+                "a write of {} was acknowledged with {} copies; {} were lost, and none is left",
+                key.text(),
+                acked.copies,
+                acked.lost.len()
+            );
+            self.report_violation(QuorumInvariant::Durability, seq, message);
+        }
+    }
+
+    pub(super) fn update_divergence(&mut self, key: &Key, at: Time) {
+        let state = self.key_state(key);
+        let before = state.divergent_since;
+        let agrees = state.is_converged();
+        state.divergent_since = if agrees { None } else { Some(before.unwrap_or(at)) };
+        match (before, agrees) {
+            (None, false) => self.divergent_count += 1,
+            (Some(since), true) => {
+                self.divergent_count -= 1;
+                self.coverage.reconverged += u64::from(at.since(since) >= MIN_DIVERGENCE);
+            }
+            (None, true) | (Some(_), false) => {}
+        }
+    }
+}

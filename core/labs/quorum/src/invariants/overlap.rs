@@ -1,0 +1,92 @@
+//! Decides whether read and write quorums must intersect, allowing for lost copies.
+
+use crate::record::Cells;
+use alloc::rc::Rc;
+use shardlab_base::NodeId;
+use shardlab_quorum::Dot;
+use shardlab_quorum::level::overlaps;
+
+/// The copies of an acknowledged write: overall and, for `LOCAL_QUORUM`, within one region.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct WriteQuorum {
+    all: CopyCount,
+    local: Option<(Rc<[NodeId]>, CopyCount)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct CopyCount {
+    /// Acknowledged copies, minus undetected losses.
+    acked: u32,
+    /// Detected losses. A wiped replica rebuilds before serving reads, so it still counts unless
+    /// every copy was wiped.
+    wiped: u32,
+}
+
+impl CopyCount {
+    fn new(acked: u32) -> Self {
+        Self { acked, wiped: 0 }
+    }
+
+    /// The effective W in the condition R + W > N.
+    fn guaranteed(self) -> u32 {
+        if self.wiped < self.acked { self.acked } else { 0 }
+    }
+
+    fn record_loss(&mut self, count: u32, detected: bool) {
+        match detected {
+            true => self.wiped = self.wiped.saturating_add(count),
+            false => self.acked = self.acked.saturating_sub(count),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct DiskCounts {
+    all: u32,
+    local: u32,
+}
+
+impl WriteQuorum {
+    pub(super) fn new(acked: u32, local: Option<(Rc<[NodeId]>, u32)>) -> Self {
+        Self {
+            all: CopyCount::new(acked),
+            local: local.map(|(replicas, acked)| (replicas, CopyCount::new(acked))),
+        }
+    }
+
+    pub(super) fn acked(&self) -> u32 {
+        self.all.acked
+    }
+
+    /// Counts the disks whose causal context covers `dot`.
+    pub(super) fn count_on_disks(&self, holders: &[(NodeId, Rc<Cells>)], dot: Dot) -> DiskCounts {
+        let covering = || holders.iter().filter(|(_, cells)| cells.context().covers(dot));
+        let local = self.local.as_ref().map_or(0, |(replicas, _)| {
+            covering().filter(|(holder, _)| replicas.contains(holder)).count() as u32
+        });
+        DiskCounts { all: covering().count() as u32, local }
+    }
+
+    pub(super) fn record_loss(&mut self, before: DiskCounts, after: DiskCounts, detected: bool) {
+        self.all.record_loss(before.all.saturating_sub(after.all), detected);
+        if let Some((_, local)) = &mut self.local {
+            local.record_loss(before.local.saturating_sub(after.local), detected);
+        }
+    }
+
+    /// Whether R + W > N holds over all replicas, or within a region that both operations used.
+    pub(super) fn intersects_read(
+        &self,
+        read_quorum: u32,
+        local: Option<&Rc<[NodeId]>>,
+        all: usize,
+    ) -> bool {
+        let read_quorum = read_quorum as usize;
+        let intersects_locally = |(replicas, count): &(Rc<[NodeId]>, CopyCount)| {
+            local == Some(replicas)
+                && overlaps(read_quorum, count.guaranteed() as usize, replicas.len())
+        };
+        overlaps(read_quorum, self.all.guaranteed() as usize, all)
+            || self.local.as_ref().is_some_and(intersects_locally)
+    }
+}

@@ -1,0 +1,212 @@
+//! The checker's model of keys and pending operations.
+
+use super::overlap::WriteQuorum;
+use crate::record::{Cells, PRELOAD_ACTOR, is_tombstone, newest};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, Time};
+use shardlab_quorum::{ConsistencyLevel, Dot, VersionVector};
+use shardlab_storage::{Key, Keyed, Version};
+
+/// A key's last acknowledged write, if no other write was concurrent with it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct LastWrite {
+    pub(super) version: Version,
+    pub(super) dot: Dot,
+    pub(super) copies: WriteQuorum,
+    pub(super) is_delete: bool,
+}
+
+/// A deleted version, with the dot and surviving quorum of the delete.
+#[derive(Clone, Debug)]
+pub(super) struct DeletedVersion {
+    pub(super) version: Version,
+    pub(super) deleted_by: Dot,
+    pub(super) copies: WriteQuorum,
+}
+
+/// An acknowledged write that no acknowledged write has superseded.
+#[derive(Clone, Debug)]
+pub(super) struct AckedWrite {
+    pub(super) version: Version,
+    pub(super) dot: Dot,
+    /// Last write wins: any greater version supersedes this write.
+    pub(super) lww: bool,
+    /// Disks that the coordinator claimed: replicas plus hints.
+    pub(super) copies: u32,
+    /// Nodes that lost the write and have not recovered it.
+    pub(super) lost: Vec<NodeId>,
+}
+
+/// One coordinator's application of a write.
+#[derive(Clone, Debug)]
+pub(super) struct WriteAttempt {
+    pub(super) dot: Dot,
+    pub(super) replaces: Option<VersionVector>,
+    pub(super) is_delete: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct KeyState {
+    pub(super) key: Key,
+    pub(super) replicas: Rc<[NodeId]>,
+    /// Durable values by node.
+    pub(super) holders: Vec<(NodeId, Rc<Cells>)>,
+    pub(super) hints: Vec<(NodeId, u64, Rc<Cells>)>,
+    pub(super) acked: Vec<AckedWrite>,
+    pub(super) pending_writes: u32,
+    pub(super) writes_started: u32,
+    pub(super) last: Option<LastWrite>,
+    pub(super) deleted: Vec<DeletedVersion>,
+    pub(super) lww: bool,
+    /// Union of the writers' causal contexts: every dot that was legitimately superseded.
+    pub(super) replaced: VersionVector,
+    /// The causal context of each recent write's first attempt. A retry must not supersede more.
+    pub(super) first_contexts: Vec<(Dot, VersionVector)>,
+    /// Distinguishes duplicates of acknowledged writes from new writes.
+    pub(super) acked_dots: VersionVector,
+    /// Union of the causal contexts of purged tombstones.
+    pub(super) purged: VersionVector,
+    pub(super) max_purged_version: Version,
+    pub(super) divergent_since: Option<Time>,
+}
+
+impl Keyed for KeyState {
+    fn key(&self) -> &Key {
+        &self.key
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PendingOp {
+    pub(super) key: Key,
+    pub(super) write_version: Option<Version>,
+    /// Quorum size that the client requested.
+    pub(super) required: u32,
+    pub(super) hints_count: bool,
+    /// No other write was pending at invocation.
+    pub(super) uncontended: bool,
+    pub(super) writes_at_start: u32,
+    pub(super) last: Option<LastWrite>,
+    pub(super) deleted: Vec<DeletedVersion>,
+    pub(super) attempts: Vec<WriteAttempt>,
+    /// For `LOCAL_QUORUM`, the replicas whose responses counted.
+    pub(super) local_replicas: Option<Rc<[NodeId]>>,
+    /// Nodes that lost the write before it was acknowledged.
+    pub(super) lost: Vec<NodeId>,
+}
+
+impl PendingOp {
+    /// The requested quorum size; for `LOCAL_QUORUM`, a majority of the local replicas.
+    pub(super) fn required_copies(&self) -> u32 {
+        let local_replicas = self.local_replicas.as_ref();
+        local_replicas.map_or(self.required, |local_replicas| {
+            ConsistencyLevel::LocalQuorum
+                .required_responses(local_replicas.len(), local_replicas.len()) as u32
+        })
+    }
+}
+
+/// Bounds each per-key list of writes.
+pub(super) const MAX_TRACKED_WRITES: usize = 64;
+
+impl KeyState {
+    pub(super) fn new(key: &Key) -> Self {
+        Self {
+            key: key.clone(),
+            replicas: Rc::from([]),
+            holders: Vec::new(),
+            hints: Vec::new(),
+            acked: Vec::new(),
+            pending_writes: 0,
+            writes_started: 0,
+            last: None,
+            deleted: Vec::new(),
+            lww: false,
+            replaced: VersionVector::default(),
+            first_contexts: Vec::new(),
+            acked_dots: VersionVector::default(),
+            purged: VersionVector::default(),
+            max_purged_version: Version(0),
+            divergent_since: None,
+        }
+    }
+
+    pub(super) fn cells_on(&self, node: NodeId) -> Option<&Rc<Cells>> {
+        self.holders.iter().find(|(holder, _)| *holder == node).map(|(_, cells)| cells)
+    }
+
+    /// Distinct nodes with a record or hint that satisfies `predicate`.
+    pub(super) fn disks(&self, predicate: impl Fn(&Cells) -> bool) -> Vec<NodeId> {
+        let stored =
+            self.holders.iter().filter(|(_, cells)| predicate(cells)).map(|(node, _)| *node);
+        let hinted =
+            self.hints.iter().filter(|(_, _, cells)| predicate(cells)).map(|(node, ..)| *node);
+        let mut disks: Vec<NodeId> = stored.chain(hinted).collect();
+        disks.sort();
+        disks.dedup();
+        disks
+    }
+
+    /// Clears `node` from the loss list of every write that `cells` contains.
+    pub(super) fn mark_restored(&mut self, node: NodeId, cells: &Cells) {
+        let replaced = &self.replaced;
+        for acked in self.acked.iter_mut().filter(|acked| has_acked_write(cells, acked, replaced)) {
+            acked.lost.retain(|lost| *lost != node);
+        }
+    }
+
+    /// Treats a preloaded value as acknowledged by all replicas.
+    pub(super) fn register_preloaded(&mut self, replicas: &Rc<[NodeId]>, cells: &Cells) {
+        let [(dot, cell)] = cells.values() else { return };
+        if dot.actor != PRELOAD_ACTOR || is_tombstone(cells) {
+            return;
+        }
+        let (version, dot, copies) = (cell.version, *dot, replicas.len() as u32);
+        self.acked.push(AckedWrite { version, dot, lww: false, copies, lost: Vec::new() });
+    }
+
+    pub(super) fn is_converged(&self) -> bool {
+        // A purged tombstone is equivalent to a present one.
+        let alive = |node: &NodeId| {
+            let cells = self.cells_on(*node)?;
+            (!is_tombstone(cells)).then(|| cells.values())
+        };
+        let mut replicas = self.replicas.iter().map(alive);
+        let first = replicas.next();
+        replicas.all(|values| Some(values) == first)
+    }
+}
+
+pub(super) fn has_acked_write(cells: &Cells, acked: &AckedWrite, replaced: &VersionVector) -> bool {
+    has_write(cells, (acked.dot, acked.version, acked.lww), replaced)
+}
+
+/// Whether `cells` holds the write or a successor: a greater version under last write wins,
+/// otherwise a write that observed it. Covering the dot while holding neither means that the write
+/// was lost.
+pub(super) fn has_write(
+    cells: &Cells,
+    (dot, version, lww): (Dot, Version, bool),
+    replaced: &VersionVector,
+) -> bool {
+    match lww {
+        true => newest(cells).is_some_and(|cell| cell.version >= version),
+        false => cells.contains(dot) || cells.context().covers(dot) && replaced.covers(dot),
+    }
+}
+
+/// Adds the nodes in `before` but not in `after` to `lost` and returns their number.
+pub(super) fn record_losses(lost: &mut Vec<NodeId>, before: &[NodeId], after: &[NodeId]) -> u64 {
+    let newly_lost: Vec<NodeId> =
+        before.iter().copied().filter(|node| !after.contains(node)).collect();
+    lost.retain(|node| !newly_lost.contains(node));
+    lost.extend(&newly_lost);
+    newly_lost.len() as u64
+}
+
+pub(super) fn is_on_any_disk(state: &KeyState, acked: &AckedWrite) -> bool {
+    let has = |cells: &Cells| has_acked_write(cells, acked, &state.replaced);
+    let stored = state.holders.iter().any(|(_, cells)| has(cells));
+    stored || state.hints.iter().any(|(_, _, cells)| has(cells))
+}

@@ -1,0 +1,160 @@
+//! Anti-entropy with Merkle trees (DeCandia et al., 2007).
+//!
+//! 1. A node sends `CompareTree` with its whole tree over the keys that it shares with a peer.
+//! 2. The peer replies with `TreeDiff`: the differing leaves and a page of its records in them.
+//! 3. The node merges these and returns what the peer lacks in `MissingRecords`.
+//!
+//! Trees omit expired tombstones, so purging one does not cause a difference. Such a tombstone is
+//! sent only in response to a value that it shadows.
+
+use super::Node;
+use crate::machine::ProcessContext;
+use crate::message::{MerkleDiff, Message, QuorumEvent, ReplicationReason, Timer};
+use crate::record::{Record, digest};
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId};
+use shardlab_quorum::MerkleTree;
+
+pub const MERKLE_DEPTH: u32 = 6;
+/// Page size; the next comparison resumes after the last record sent.
+const MAX_RECORDS: usize = 256;
+
+impl Node {
+    pub(super) fn schedule_anti_entropy(&self, first: bool, ctx: &mut ProcessContext<'_>) {
+        if let Some(interval) = self.config.spec.anti_entropy_interval {
+            // Jitter staggers nodes that start together.
+            let after = if first { Duration(1 + ctx.rng.below(interval.0)) } else { interval };
+            ctx.set_timer(Timer::AntiEntropy, after);
+        }
+    }
+
+    /// Records replicated by both this node and `peer`, excluding expired tombstones.
+    pub(super) fn shared_records<'n>(
+        &'n self,
+        peer: NodeId,
+        ctx: &ProcessContext<'_>,
+    ) -> impl Iterator<Item = &'n Record> {
+        let (wall, grace) = (ctx.wall, self.config.spec.gc_grace);
+        self.shared_records_with_expired(peer, ctx)
+            .filter(move |record| !record.is_expired_tombstone(grace, wall))
+    }
+
+    pub(super) fn shared_records_with_expired<'n>(
+        &'n self,
+        peer: NodeId,
+        ctx: &ProcessContext<'_>,
+    ) -> impl Iterator<Item = &'n Record> {
+        let me = ctx.id;
+        self.records.iter().filter(move |record| {
+            let replicas = self.config.layout.preference_list(&record.key).replicas;
+            replicas.contains(&me) && replicas.contains(&peer)
+        })
+    }
+
+    fn merkle_tree(&self, peer: NodeId, ctx: &ProcessContext<'_>) -> MerkleTree {
+        let mut tree = MerkleTree::new(MERKLE_DEPTH);
+        for record in self.shared_records(peer, ctx) {
+            tree.add(record.key.position(), digest(&record.cells));
+        }
+        tree
+    }
+
+    /// Implements the operator's `repair` command.
+    pub(super) fn sync_with_all_peers(&self, ctx: &mut ProcessContext<'_>) {
+        let peers: Vec<NodeId> =
+            self.config.layout.nodes().filter(|node| *node != ctx.id).collect();
+        for peer in peers {
+            let tree = Rc::new(self.merkle_tree(peer, ctx));
+            ctx.send(peer, Message::CompareTree { tree });
+        }
+    }
+
+    pub(super) fn sync_with_next_peer(&mut self, ctx: &mut ProcessContext<'_>) {
+        let peers: Vec<NodeId> =
+            self.config.layout.nodes().filter(|node| *node != ctx.id).collect();
+        if let Some(peer) = peers.get(self.next_peer % peers.len().max(1)) {
+            self.next_peer = self.next_peer.wrapping_add(1);
+            let tree = Rc::new(self.merkle_tree(*peer, ctx));
+            ctx.send(*peer, Message::CompareTree { tree });
+        }
+        self.schedule_anti_entropy(false, ctx);
+    }
+
+    pub(super) fn on_compare_tree(
+        &mut self,
+        from: NodeId,
+        tree: &MerkleTree,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let local = self.merkle_tree(from, ctx);
+        let Some(diff) = local.difference(tree) else { return };
+        let (differing_leaves, hashes) = (diff.leaves.len() as u32, diff.compared);
+        ctx.trace(QuorumEvent::TreesCompared { peer: from, differing_leaves, hashes });
+        if differing_leaves > 0 {
+            let after = self.diff_cursors.remove(&from).unwrap_or(0);
+            let bounds = (after, u64::MAX);
+            let records: Rc<[Record]> = self
+                .records_in_leaves(from, &diff.leaves, bounds, ctx)
+                .take(MAX_RECORDS)
+                .cloned()
+                .collect();
+            let until = match records.last() {
+                Some(last) if records.len() == MAX_RECORDS => last.key.position(),
+                Some(_) | None => u64::MAX,
+            };
+            if until != u64::MAX {
+                self.diff_cursors.insert(from, until);
+            }
+            let leaves = diff.leaves.into();
+            ctx.send(
+                from,
+                Message::TreeDiff(Box::new(MerkleDiff { leaves, after, until, records })),
+            );
+        }
+    }
+
+    /// Shared records in `leaves` with ring positions in `(after, until]`.
+    fn records_in_leaves<'n>(
+        &'n self,
+        peer: NodeId,
+        leaves: &[u32],
+        (after, until): (u64, u64),
+        ctx: &ProcessContext<'_>,
+    ) -> impl Iterator<Item = &'n Record> {
+        let tree = MerkleTree::new(MERKLE_DEPTH);
+        self.shared_records(peer, ctx).filter(move |record| {
+            let position = record.key.position();
+            // A lower bound of 0 means unbounded.
+            (position > after || after == 0)
+                && position <= until
+                && leaves.binary_search(&tree.leaf(position)).is_ok()
+        })
+    }
+
+    pub(super) fn on_tree_diff(
+        &mut self,
+        from: NodeId,
+        leaves: &[u32],
+        bounds: (u64, u64),
+        records: &[Record],
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let theirs: BTreeMap<(u64, &str), &Record> = records
+            .iter()
+            .map(|record| ((record.key.position(), record.key.text()), record))
+            .collect();
+        let same = |record: &Record| {
+            theirs.get(&(record.key.position(), record.key.text())).is_some_and(|it| *it == record)
+        };
+        let local = self.records_in_leaves(from, leaves, bounds, ctx);
+        let missing: Vec<Record> =
+            local.filter(|record| !same(record)).take(MAX_RECORDS).cloned().collect();
+        if !missing.is_empty() {
+            ctx.send(from, Message::MissingRecords { records: missing.into() });
+        }
+        self.merge_from_peer(from, records, ReplicationReason::Repair, ctx);
+    }
+}

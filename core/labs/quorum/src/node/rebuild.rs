@@ -1,0 +1,126 @@
+//! Rebuilds a wiped replica from its peers, page by page, before it serves reads.
+//!
+//! A write may survive on just one of its W replicas. If a wiped replica answered at once, it could
+//! form a read quorum with replicas that never had the write. It therefore refuses reads of a key
+//! until all other replicas have sent their records, including expired tombstones. Pages count only
+//! for the incarnation that requested them. Cassandra has operators replace the node, which streams
+//! before serving; Dynamo and Riak answer immediately.
+//!
+//! Every disk starts with an initialization marker that a wipe removes. This distinguishes a wiped
+//! node from an empty one without a write that could tear. The marker is restored once all pages
+//! are durable.
+
+use super::Node;
+use crate::machine::{Durable, ProcessContext};
+use crate::message::{Message, RebuildPage, ReplicationReason, Timer, Write};
+use crate::record::Record;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use shardlab_base::{Duration, NodeId};
+use shardlab_storage::Key;
+
+const RETRY_INTERVAL: Duration = Duration::millis(250);
+/// Page size.
+const MAX_RECORDS: usize = 256;
+
+/// For each peer with pages outstanding, the last ring position received.
+pub(super) type RebuildCursors = BTreeMap<NodeId, u64>;
+
+impl Node {
+    /// Does nothing unless the disk was wiped.
+    pub(super) fn start_rebuild(&mut self, disk: &Durable, ctx: &mut ProcessContext<'_>) {
+        if !disk.wiped {
+            return;
+        }
+        let peers = self.config.layout.nodes().filter(|node| *node != ctx.id);
+        self.rebuild_cursors = peers.map(|node| (node, 0)).collect();
+        self.rebuild_token = self.next_token();
+        self.request_rebuild_pages(ctx);
+    }
+
+    pub(super) fn request_rebuild_pages(&mut self, ctx: &mut ProcessContext<'_>) {
+        if self.rebuild_cursors.is_empty() {
+            self.finish_rebuild(ctx);
+            return;
+        }
+        let token = self.rebuild_token;
+        for (node, after) in self.rebuild_cursors.iter() {
+            ctx.send(*node, Message::Rebuild { token, after: *after });
+        }
+        ctx.set_timer(Timer::Rebuild, RETRY_INTERVAL);
+    }
+
+    /// Writes the marker only after all pages are durable. Otherwise a power failure could keep the
+    /// marker and lose the last records.
+    fn finish_rebuild(&mut self, ctx: &mut ProcessContext<'_>) {
+        match self.rebuild_write_seq {
+            Some(write_seq) if write_seq > ctx.completed_writes => {
+                ctx.set_timer(Timer::Rebuild, RETRY_INTERVAL)
+            }
+            Some(_) => {
+                self.rebuild_write_seq = None;
+                self.persist(Write::RebuildComplete, ctx);
+            }
+            None => {}
+        }
+    }
+
+    /// Sends the page of shared records after ring position `after`; 0 requests the first page.
+    pub(super) fn on_rebuild_request(
+        &mut self,
+        from: NodeId,
+        token: u32,
+        after: u64,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let is_after_cursor = |record: &&Record| after == 0 || record.key.position() > after;
+        let records: Rc<[Record]> = self
+            .shared_records_with_expired(from, ctx)
+            .filter(is_after_cursor)
+            .take(MAX_RECORDS)
+            .cloned()
+            .collect();
+        let until = match records.last() {
+            Some(last) if records.len() == MAX_RECORDS => last.key.position(),
+            Some(_) | None => u64::MAX,
+        };
+        ctx.send(
+            from,
+            Message::RebuildReply(Box::new(RebuildPage { token, after, until, records })),
+        );
+    }
+
+    pub(super) fn on_rebuild_page(
+        &mut self,
+        from: NodeId,
+        (after, until): (u64, u64),
+        records: &[Record],
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if self.rebuild_cursors.get(&from) != Some(&after) {
+            return;
+        }
+        self.merge_from_peer(from, records, ReplicationReason::Rebuild, ctx);
+        if until < u64::MAX {
+            self.rebuild_cursors.insert(from, until);
+            let token = self.rebuild_token;
+            ctx.send(from, Message::Rebuild { token, after: until });
+            return;
+        }
+        self.rebuild_cursors.remove(&from);
+        if self.rebuild_cursors.is_empty() {
+            self.rebuild_write_seq = Some(self.writes_issued);
+            ctx.set_timer(Timer::Rebuild, Duration::ZERO);
+        }
+    }
+
+    /// Whether no replica of `key` has rebuild pages outstanding.
+    pub(super) fn is_rebuilt(&self, key: &Key) -> bool {
+        if self.rebuild_cursors.is_empty() {
+            return true;
+        }
+        let replicas = self.config.layout.preference_list(key).replicas;
+        !replicas.iter().any(|replica| self.rebuild_cursors.contains_key(replica))
+    }
+}

@@ -1,0 +1,155 @@
+//! Tombstone garbage collection.
+//!
+//! A replica purges an expired tombstone once every replica confirms having held it for the grace
+//! period, so that no older value is stored or in flight. With hints enabled, every node must also
+//! confirm that it holds no hint for the key and sent none during the grace period, because an
+//! `ANY` write can pass through any node. Batches rotate so that an unconfirmed tombstone cannot
+//! block others. Repair never copies an expired tombstone to a node without the key. Cassandra
+//! instead relies on operators repairing within the grace period; a longer outage can resurrect
+//! data there.
+//!
+//! Tombstones accumulate while a node is down or takes longer than a GC interval to reply, since
+//! stale confirmations are discarded. The grace period must exceed the maximum message delay: a
+//! duplicate put that arrives after the purge is accepted and violates the invariants.
+
+use super::Node;
+use crate::machine::ProcessContext;
+use crate::message::{Message, NO_HINT_TARGET, QuorumEvent, ReplicationReason, Timer, Write};
+use crate::record::{Record, is_tombstone};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::ops::Bound;
+use shardlab_base::{Duration, NodeId};
+use shardlab_storage::{Key, OrderedStore};
+
+const GC_BATCH_SIZE: usize = 32;
+const MIN_GC_INTERVAL: Duration = Duration::millis(250);
+
+/// A tombstone awaiting confirmations.
+#[derive(Clone, Debug)]
+pub(super) struct PendingPurge {
+    record: Record,
+    waiting: Vec<NodeId>,
+}
+
+impl Node {
+    pub(super) fn schedule_gc(&self, ctx: &mut ProcessContext<'_>) {
+        let interval = Duration(self.config.spec.gc_grace.0 / 4).max(MIN_GC_INTERVAL);
+        ctx.set_timer(Timer::TombstoneGc, interval);
+    }
+
+    /// Requests confirmations for the next batch of expired tombstones.
+    pub(super) fn collect_tombstones(&mut self, ctx: &mut ProcessContext<'_>) {
+        self.schedule_gc(ctx);
+        // Unconfirmed tombstones start over.
+        self.pending_purges.clear();
+        let (grace, wall) = (self.config.spec.gc_grace, ctx.wall);
+        let tombstones = self.records.iter().filter(|record| is_tombstone(&record.cells));
+        let positions: Vec<u64> = tombstones.map(|record| record.key.position()).collect();
+        // Records iterate in ring order, so `positions` is sorted.
+        self.tombstone_since.retain(|position, _| positions.binary_search(position).is_ok());
+        self.hint_sent_at.retain(|_, at| ctx.now.since(*at) <= grace);
+        for position in positions {
+            self.tombstone_since.entry(position).or_insert(ctx.now);
+        }
+        let is_due = |record: &&Record| {
+            record.is_expired_tombstone(grace, wall) && self.held_for_grace_period(record, ctx)
+        };
+        // Resume at the cursor and wrap around.
+        let after = self.gc_cursor.as_ref();
+        let tail = (after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let before = after.map(|key| self.records.scan((Bound::Unbounded, Bound::Included(key))));
+        let wrapped = self.records.scan(tail).chain(before.into_iter().flatten());
+        let expired: Vec<Record> = wrapped.filter(is_due).take(GC_BATCH_SIZE).cloned().collect();
+        self.gc_cursor = expired.last().map(|record| record.key.clone());
+        for record in expired {
+            if !self.supersede_hints(&record, ctx) {
+                // Never purge in the step that rewrites the key's hints.
+                continue;
+            }
+            let mut waiting: Vec<NodeId> = match self.config.spec.hints {
+                true => self.config.layout.nodes().collect(),
+                false => self.config.layout.preference_list(&record.key).replicas,
+            };
+            waiting.retain(|peer| *peer != ctx.id);
+            let token = self.next_token();
+            for &peer in &waiting {
+                let (record, reason, no_target) =
+                    (record.clone(), ReplicationReason::ConfirmTombstone, NO_HINT_TARGET);
+                let record = Box::new(record);
+                ctx.send(
+                    peer,
+                    Message::Replicate { token, record, reason, hint_target: no_target },
+                );
+            }
+            let alone = waiting.is_empty();
+            self.pending_purges.insert(token, PendingPurge { record, waiting });
+            if alone {
+                // One record write per step: a second could be overtaken by a later step's.
+                self.purge(token, ctx);
+                return;
+            }
+        }
+    }
+
+    /// Whether this node has held the tombstone long enough that nothing it sent before the delete
+    /// is still in flight.
+    fn held_for_grace_period(&self, record: &Record, ctx: &ProcessContext<'_>) -> bool {
+        let since = self.tombstone_since.get(&record.key.position());
+        since.is_some_and(|since| ctx.now.since(*since) > self.config.spec.gc_grace)
+    }
+
+    /// Whether a peer may purge the tombstone: this node has no hint for the key and, if a replica,
+    /// has held the tombstone for the grace period or purged it.
+    pub(super) fn confirm_tombstone(
+        &mut self,
+        record: &Record,
+        ctx: &mut ProcessContext<'_>,
+    ) -> bool {
+        // Rebuild pages with older values may be in flight.
+        if !self.is_rebuilt(&record.key) {
+            return false;
+        }
+        let is_replica = self.config.layout.preference_list(&record.key).replicas.contains(&ctx.id);
+        // One record write per step, before any hint writes.
+        if is_replica && self.merge_record(record, ReplicationReason::Repair, ctx) {
+            return false;
+        }
+        if !self.supersede_hints(record, ctx) {
+            return false;
+        }
+        if !is_replica {
+            return true;
+        }
+        match self.records.get(&record.key) {
+            None => record.is_expired_tombstone(self.config.spec.gc_grace, ctx.wall),
+            // A value that survived the merge is not shadowed by the tombstone.
+            Some(local) => !is_tombstone(&local.cells) || self.held_for_grace_period(local, ctx),
+        }
+    }
+
+    pub(super) fn on_tombstone_confirmed(
+        &mut self,
+        from: NodeId,
+        token: u32,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(pending) = self.pending_purges.get_mut(&token) else { return };
+        pending.waiting.retain(|peer| *peer != from);
+        if pending.waiting.is_empty() {
+            self.purge(token, ctx);
+        }
+    }
+
+    fn purge(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
+        let Some(PendingPurge { record, .. }) = self.pending_purges.remove(&token) else { return };
+        let key: Key = record.key.clone();
+        // The key may have been rewritten meanwhile.
+        if self.records.get(&key) != Some(&record) {
+            return;
+        }
+        self.records.remove(&key);
+        self.persist(Write::RemoveKey(Box::new(key)), ctx);
+        ctx.trace(QuorumEvent::TombstonePurged(record));
+    }
+}

@@ -1,0 +1,41 @@
+//! Attributes messages to the client reads that caused them.
+
+use super::message::ReplicationReason;
+use super::{Message, Process, QuorumEvent};
+use shardlab_runtime::lab::{MessageRole, ReadAttribution};
+
+/// A whole message, in millionths.
+const FULL_SHARE: u32 = 1_000_000;
+
+impl ReadAttribution<QuorumEvent> for Process {
+    fn message_role(message: &Message) -> MessageRole {
+        match message {
+            Message::Get { op, .. } | Message::Scan { op, .. } => {
+                MessageRole::Request { op: *op, is_read: true, propagates: false }
+            }
+            Message::Put(put) => {
+                MessageRole::Request { op: put.op, is_read: false, propagates: false }
+            }
+            Message::Failed { op, .. } => MessageRole::Response(*op),
+            Message::Read { .. }
+            | Message::ReadReply { .. }
+            | Message::Rebuilding { .. }
+            | Message::GetReply { .. }
+            | Message::ReadRange { .. }
+            | Message::ReadRangeReply { .. }
+            | Message::ScanReply { .. } => MessageRole::Read,
+            Message::Replicate { reason: ReplicationReason::Repair, .. } => {
+                MessageRole::Partial(FULL_SHARE)
+            }
+            Message::ReplicateAck { .. } => MessageRole::Inherit,
+            Message::Replicate { .. }
+            | Message::PutReply { .. }
+            | Message::HintStoreFull { .. }
+            | Message::CompareTree { .. }
+            | Message::TreeDiff(_)
+            | Message::MissingRecords { .. }
+            | Message::Rebuild { .. }
+            | Message::RebuildReply(_) => MessageRole::Other,
+        }
+    }
+}

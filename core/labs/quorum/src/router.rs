@@ -1,0 +1,421 @@
+//! Client-side routing and causality tracking.
+//!
+//! Each write gets a strictly increasing wall-clock version and a dot: a random per-incarnation
+//! actor ID plus a counter. Retries reuse both, so writes are idempotent across coordinators.
+//!
+//! The causal context is also fixed before the first attempt. A delete of an unread key reads it
+//! first, as in Riak. If coordinators supplied the context, a delayed attempt could delete writes
+//! that began after the delete completed. Acknowledgements carry no values, so they add only the
+//! write's own dot to the context. Of several siblings, a read returns the greatest version.
+
+use super::layout::Layout;
+use super::machine::{Process, ProcessContext};
+use super::message::{Message, PutRequest, QuorumEvent, Request, Timer, WriteInvocation};
+use super::record::{Cell, Cells, newest};
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::StableHasher;
+use shardlab_base::{Duration, NodeId};
+use shardlab_quorum::{Actor, ConsistencyLevel, Dot, VersionVector};
+use shardlab_runtime::client::{
+    self, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router,
+    ScanCursor,
+};
+use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
+
+pub type ClientConfig = client::Config<QuorumRouterConfig>;
+
+#[derive(Clone, Debug)]
+pub struct QuorumRouterConfig {
+    pub layout: Rc<Layout>,
+    /// Last write wins; causal contexts are not tracked.
+    pub lww: bool,
+    /// Lets non-replicas coordinate after every replica has been tried.
+    pub sloppy: bool,
+    /// The client's region, whose replicas are preferred as coordinators.
+    pub region: u32,
+    /// Default R.
+    pub read_quorum: u32,
+    /// Default W, which includes hints in a sloppy store.
+    pub write_quorum: u32,
+}
+
+/// Per-operation state that persists across retries.
+#[derive(Clone, Debug)]
+pub struct QuorumRouteState {
+    level: Option<ConsistencyLevel>,
+    /// `None` for reads and scans.
+    cell: Option<(Cell, Dot)>,
+    context: VersionVector,
+    /// A delete that must first read the key to obtain its causal context.
+    needs_read: bool,
+    attempts: u32,
+    /// Preference-list index at which coordinator selection starts.
+    first_replica: u32,
+    scan: Option<Box<ScanCursor>>,
+}
+
+#[derive(Clone, Debug)]
+struct ObservedKey {
+    key: Key,
+    context: VersionVector,
+    newest: Version,
+    read_since_write: bool,
+}
+
+impl Keyed for ObservedKey {
+    fn key(&self) -> &Key {
+        &self.key
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct QuorumRouter {
+    config: Rc<ClientConfig>,
+    observed: CowMap<ObservedKey>,
+    /// The greatest version that this incarnation has assigned.
+    last_version: Version,
+    /// Identifies this incarnation in dots.
+    actor: Actor,
+    write_count: u64,
+}
+
+const RETRY_DELAY: Duration = Duration::millis(20);
+
+impl QuorumRouter {
+    fn quorum_size(&self, key: &Key, level: Option<ConsistencyLevel>, is_write: bool) -> u32 {
+        let QuorumRouterConfig { layout, region, .. } = &self.config.router;
+        let replicas = layout.preference_list(key).replicas;
+        let is_local = |node: &&NodeId| layout.region(**node) == *region;
+        match level {
+            Some(level) => level
+                .required_responses(replicas.len(), replicas.iter().filter(is_local).count())
+                as u32,
+            None if is_write => self.config.router.write_quorum,
+            None => self.config.router.read_quorum,
+        }
+    }
+
+    /// Adds a completed read or write to the key's causal context.
+    fn observe(
+        &mut self,
+        key: &Key,
+        context: &VersionVector,
+        version: Version,
+        read_since_write: bool,
+    ) {
+        if self.config.router.lww {
+            return;
+        }
+        let make = || ObservedKey {
+            key: key.clone(),
+            context: VersionVector::default(),
+            newest: Version(0),
+            read_since_write: false,
+        };
+        let seen = self.observed.get_or_insert_with(key, make);
+        seen.context.join(context);
+        seen.read_since_write = read_since_write;
+        seen.newest = seen.newest.max(version);
+    }
+
+    /// For a local consistency level, traces the replicas in the coordinator's region.
+    fn trace_local_quorum(
+        &self,
+        op: u32,
+        key: &Key,
+        level: Option<ConsistencyLevel>,
+        coordinator: NodeId,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if !level.is_some_and(ConsistencyLevel::is_local) {
+            return;
+        }
+        let layout = &self.config.router.layout;
+        let region = layout.region(coordinator);
+        let mut replicas = layout.preference_list(key).replicas;
+        replicas.retain(|replica| layout.region(*replica) == region);
+        ctx.trace(QuorumEvent::LocalQuorumUsed { op, replicas: replicas.into() });
+    }
+
+    fn was_read_since_write(&self, key: &Key) -> bool {
+        self.observed.get(key).is_some_and(|seen| seen.read_since_write)
+    }
+
+    fn complete_read(
+        &mut self,
+        op: u32,
+        (key, cells): (Key, &Cells),
+        copies: u32,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Outcome {
+        let versions: Vec<Version> = cells.values().iter().map(|(_, cell)| cell.version).collect();
+        let alive =
+            cells.values().iter().filter(|(_, cell)| cell.value != Value::Tombstone).count();
+        ctx.trace(QuorumEvent::ReadCompleted {
+            op,
+            versions: versions.into(),
+            alive: alive as u32,
+            copies,
+        });
+        self.observe(&key, cells.context(), newest_version(cells), true);
+        match newest(cells) {
+            Some(cell) if cell.value != Value::Tombstone => {
+                let (version, value) = (cell.version, cell.value.clone());
+                Outcome::Found(Rc::new(Item { key, version, value }))
+            }
+            Some(_) | None => Outcome::Absent,
+        }
+    }
+}
+
+fn newest_version(cells: &Cells) -> Version {
+    newest(cells).map_or(Version(0), |cell| cell.version)
+}
+
+impl From<ClientTimer> for Timer {
+    fn from(timer: ClientTimer) -> Self {
+        match timer {
+            ClientTimer::Next => Self::NextOp,
+            ClientTimer::Timeout(op) => Self::Timeout(op),
+        }
+    }
+}
+
+impl Router for QuorumRouter {
+    type Process = Process;
+    type Event = QuorumEvent;
+    type Config = QuorumRouterConfig;
+    type Ops = [Op; 1];
+    type Outcomes = [Outcome; 1];
+    type Mode = ConsistencyLevel;
+    type RouteState = QuorumRouteState;
+
+    const MAX_IN_FLIGHT: usize = 256;
+    const MAX_QUEUED: usize = 0;
+
+    /// Operation IDs start at random, so that replies to an earlier incarnation do not match.
+    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
+        let nonce = ctx.rng.next_u64();
+        let actor = Actor(StableHasher::of(&(ctx.id, nonce)));
+        let (config, seen, last_version) = (config.clone(), CowMap::default(), Version(0));
+        (Self { config, observed: seen, last_version, actor, write_count: 0 }, nonce as u32)
+    }
+
+    fn client_timer(timer: Timer) -> Option<ClientTimer> {
+        match timer {
+            Timer::NextOp => Some(ClientTimer::Next),
+            Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
+            Timer::QuorumTimeout(_)
+            | Timer::LocalWriteDurable(_)
+            | Timer::LocalHintDurable(_)
+            | Timer::Handoff
+            | Timer::AntiEntropy
+            | Timer::TombstoneGc
+            | Timer::Rebuild => None,
+        }
+    }
+
+    fn client_command(request: Request) -> ClientCommand<Self> {
+        match request {
+            Request::Get(key, level) => ClientCommand::Execute([Op::get(key)], level),
+            Request::Scan(from, count) => ClientCommand::Execute([Op::scan(from, count)], None),
+            Request::Put(key, value, level) => {
+                ClientCommand::Execute([Op::put(key, *value)], level)
+            }
+            Request::SetWorkload(work) => ClientCommand::SetWorkload(work),
+            Request::Repair => ClientCommand::Other,
+        }
+    }
+
+    /// Compare-and-set and append are unsupported and become plain puts.
+    fn verb(verb: OpKind) -> OpKind {
+        match verb {
+            OpKind::Get | OpKind::Put | OpKind::Delete | OpKind::Scan(_) => verb,
+            OpKind::Cas | OpKind::Append => OpKind::Put,
+        }
+    }
+
+    fn begin(
+        &mut self,
+        number: u32,
+        [op]: &[Op; 1],
+        level: Option<ConsistencyLevel>,
+        ctx: &mut ProcessContext<'_>,
+    ) -> QuorumRouteState {
+        let key = op.key.clone();
+        let (seen, newest_seen) = match self.observed.get(&key) {
+            // With siblings, a new version must exceed every observed one.
+            Some(seen) if !self.config.router.lww => (seen.context.clone(), seen.newest),
+            _ => (VersionVector::default(), Version(0)),
+        };
+        // Keep versions increasing within one instant and across backward clock jumps.
+        let wall = ctx.wall.0.max((self.last_version.0 >> 8) + 1);
+        let version = Version::next(wall, ctx.id.0, newest_seen);
+        if op.value.is_some() {
+            self.last_version = version;
+            self.write_count += 1;
+        }
+        let dot = Dot { actor: self.actor, count: self.write_count };
+        let replicas = self.config.router.layout.preference_list(&key).replicas.len() as u64;
+        let required = self.quorum_size(&key, level, op.value.is_some());
+        let hints_count =
+            level == Some(ConsistencyLevel::Any) || level.is_none() && self.config.router.sloppy;
+        let is_delete = op.value == Some(Value::Tombstone);
+        let needs_read = is_delete && !self.config.router.lww && !self.was_read_since_write(&key);
+        let scan = ScanCursor::for_op(op);
+        if scan.is_none() {
+            ctx.trace(match op.value {
+                None => QuorumEvent::ReadInvoked { op: number, key, required },
+                Some(_) => QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
+                    op: number,
+                    key,
+                    version,
+                    required,
+                    hints_count,
+                })),
+            });
+        }
+        let first_replica = ctx.rng.below(replicas.max(1)) as u32;
+        let cell = op.value.clone().map(|value| (Cell { version, value }, dot));
+        QuorumRouteState {
+            level,
+            cell,
+            context: seen,
+            needs_read,
+            attempts: 0,
+            first_replica,
+            scan,
+        }
+    }
+
+    /// Tries coordinators in rotation: local replicas, remote replicas, then fallback nodes for
+    /// sloppy or `ANY` operations.
+    fn send(&mut self, op: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
+        let ([Op { key, .. }], route) = (&operation.ops, &operation.route_state);
+        let QuorumRouterConfig { layout, sloppy, region, .. } = &self.config.router;
+        let preference = layout.preference_list(key);
+        let count = preference.replicas.len();
+        if count == 0 {
+            return;
+        }
+        let mut candidates = preference.replicas;
+        candidates.rotate_left(route.first_replica as usize % count);
+        let is_remote = |node: &NodeId| layout.region(*node) != *region;
+        let (remote, mut candidates): (Vec<NodeId>, Vec<NodeId>) =
+            candidates.into_iter().partition(is_remote);
+        // A remote coordinator would form its local quorum in the wrong region.
+        let is_local = route.level.is_some_and(ConsistencyLevel::is_local);
+        if !is_local || candidates.is_empty() {
+            candidates.extend(remote);
+        }
+        if route.level == Some(ConsistencyLevel::Any) || *sloppy && !is_local {
+            candidates.extend(preference.fallbacks);
+        }
+        let to = candidates[route.attempts as usize % candidates.len()];
+        if let Some(scan) = &route.scan {
+            return ctx
+                .send(to, Message::Scan { op, from: scan.from.clone(), count: scan.remaining });
+        }
+        let (key, level) = (key.clone(), route.level);
+        let message = match &route.cell {
+            None => Message::Get { op, key, level },
+            // Hints do not serve reads, so `ANY` becomes `ONE`.
+            Some(_) if route.needs_read => {
+                let level = level.map(|level| {
+                    if level == ConsistencyLevel::Any { ConsistencyLevel::One } else { level }
+                });
+                Message::Get { op, key, level }
+            }
+            Some((cell, dot)) => {
+                let (cell, dot, seen) = (cell.clone(), *dot, route.context.clone());
+                Message::Put(Box::new(PutRequest { op, key, cell, dot, context: seen, level }))
+            }
+        };
+        ctx.send(to, message);
+    }
+
+    fn handle_message(
+        &mut self,
+        from: NodeId,
+        message: Message,
+        in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
+        match message {
+            Message::GetReply { op, cells, .. } if in_flight.get(&op)?.route_state.needs_read => {
+                let route = &mut in_flight.get_mut(&op)?.route_state;
+                route.needs_read = false;
+                route.context.join(cells.context());
+                // The value to delete may have been written after the delete began.
+                let newest_seen = newest_version(&cells);
+                if let Some((cell, _)) = &mut route.cell
+                    && cell.version <= newest_seen
+                {
+                    cell.version = Version(newest_seen.0 + 1);
+                    self.last_version = self.last_version.max(cell.version);
+                    ctx.trace(QuorumEvent::VersionRaised { op, version: cell.version });
+                }
+                let operation = in_flight.get_mut(&op)?;
+                self.send(op, operation, ctx);
+                None
+            }
+            Message::GetReply { op, cells, copies } => {
+                let operation = in_flight.get(&op)?;
+                let request = operation.op().filter(|request| request.verb == OpKind::Get)?;
+                self.trace_local_quorum(op, &request.key, operation.route_state.level, from, ctx);
+                let outcome = self.complete_read(op, (request.key.clone(), &cells), copies, ctx);
+                Some((op, ResponseAction::Complete([outcome])))
+            }
+            Message::PutReply { op, copies, hints } => {
+                let operation = in_flight.get(&op)?;
+                let (cell, dot) = operation.route_state.cell.as_ref()?;
+                let key = operation.op()?.key.clone();
+                self.trace_local_quorum(op, &key, operation.route_state.level, from, ctx);
+                ctx.trace(QuorumEvent::WriteAcked { op, dot: *dot, copies, hints });
+                let mut seen = operation.route_state.context.clone();
+                seen.observe(*dot);
+                let (version, value) = (cell.version, cell.value.clone());
+                self.observe(&key, &seen, version, false);
+                let written = Outcome::Written(Rc::new(Item { key, version, value }));
+                Some((op, ResponseAction::Complete([written])))
+            }
+            Message::ScanReply { op, rows } => {
+                let scan = in_flight.get_mut(&op)?.route_state.scan.as_mut()?;
+                scan.add_response(&rows)?;
+                Some((op, scan.finish_round(&rows)))
+            }
+            Message::Failed { op, .. } => {
+                in_flight.get(&op)?;
+                Some((op, ResponseAction::RetryAfter(RETRY_DELAY)))
+            }
+            // Addressed to storage nodes only.
+            Message::Get { .. }
+            | Message::Scan { .. }
+            | Message::ReadRange { .. }
+            | Message::ReadRangeReply { .. }
+            | Message::Put(_)
+            | Message::Read { .. }
+            | Message::ReadReply { .. }
+            | Message::Replicate { .. }
+            | Message::ReplicateAck { .. }
+            | Message::HintStoreFull { .. }
+            | Message::CompareTree { .. }
+            | Message::TreeDiff(_)
+            | Message::MissingRecords { .. }
+            | Message::Rebuilding { .. }
+            | Message::Rebuild { .. }
+            | Message::RebuildReply(_) => None,
+        }
+    }
+
+    fn retry(&mut self, operation: &mut InFlightOp<Self>, _: &mut ProcessContext<'_>) {
+        operation.route_state.attempts += 1;
+    }
+
+    fn give_up(&mut self, op: u32, ctx: &mut ProcessContext<'_>) {
+        ctx.trace(QuorumEvent::Abandoned { op });
+    }
+}

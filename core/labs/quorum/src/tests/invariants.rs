@@ -1,0 +1,396 @@
+//! Tests the checker with handwritten trace events.
+
+use super::*;
+
+#[test]
+fn unexercised_invariants_are_untested() {
+    let mut cluster = TestCluster::new(13, 3, spec(), &[]);
+    cluster.put(0, "x", "one");
+    for invariant in [
+        QuorumInvariant::ReadsLatestWrite,
+        QuorumInvariant::Durability,
+        QuorumInvariant::Converged,
+        QuorumInvariant::NoResurrection,
+    ] {
+        assert!(cluster.checker.untested_reason(invariant).is_some(), "{invariant:?}");
+    }
+}
+
+/// Feeds the checker the events of one write by client 9.
+struct CheckerFixture {
+    checker: QuorumChecker,
+    cells: Rc<Cells>,
+    dot: Dot,
+    replicas: Rc<[NodeId]>,
+    seq: u32,
+}
+
+impl CheckerFixture {
+    /// Starts with the write invoked and coordinated; its replicas are nodes 0 to 2.
+    fn new() -> Self {
+        Self::with_quorum((1, true))
+    }
+
+    fn with_quorum((required, hints): (u32, bool)) -> Self {
+        let (mut cells, actor) = (Cells::default(), Actor(5));
+        let cell = Cell { version: Version::at(7), value: Value::Text("v".into()) };
+        let dot = cells.write(&VersionVector::default(), actor, cell).expect("numbers are left");
+        let replicas = (0..3).map(NodeId).collect();
+        let mut fixture = Self {
+            checker: QuorumChecker::default(),
+            cells: Rc::new(cells),
+            dot,
+            replicas,
+            seq: 0,
+        };
+        fixture.begin((required, hints));
+        fixture
+    }
+
+    fn begin(&mut self, (required, hints): (u32, bool)) {
+        let (key, version) = (Key::new("x"), Version::at(7));
+        self.event(
+            9,
+            &QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
+                op: 1,
+                key,
+                version,
+                required,
+                hints_count: hints,
+            })),
+        );
+        self.coordinated(0, Some(VersionVector::default()));
+    }
+
+    fn coordinated(&mut self, node: u32, replaces: Option<VersionVector>) {
+        let (dot, key, version) = (self.dot, Key::new("x"), Version::at(7));
+        self.event(
+            node,
+            &QuorumEvent::Coordinated(Box::new(CoordinatedWrite {
+                client: NodeId(9),
+                op: 1,
+                key,
+                version,
+                dot,
+                replaces,
+                is_delete: false,
+                replicas: self.replicas.clone(),
+            })),
+        );
+    }
+
+    fn event(&mut self, node: u32, event: &QuorumEvent) {
+        self.seq += 1;
+        self.checker.observe(NodeId(node), Time(u64::from(self.seq) * 1_000_000), self.seq, event);
+    }
+
+    fn stores(&mut self, node: u32) {
+        let record = Record { key: Key::new("x"), cells: self.cells.clone() };
+        self.event(node, &QuorumEvent::Stored(record, ReplicationReason::Write));
+    }
+
+    fn stores_hint(&mut self, node: u32) {
+        let record = Rc::new(Record { key: Key::new("x"), cells: self.cells.clone() });
+        self.event(node, &QuorumEvent::HintStored { number: 0, replica: NodeId(2), record });
+    }
+
+    fn acked(&mut self, copies: u32, hints: u32) {
+        let dot = self.dot;
+        self.event(9, &QuorumEvent::WriteAcked { op: 1, dot, copies, hints });
+    }
+
+    fn wipe(&mut self, node: u32) {
+        let (records, hints, replicas) = (Rc::from([]), Rc::from([]), Rc::from([]));
+        self.event(
+            node,
+            &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped: true })),
+        );
+    }
+
+    fn is_durable(&self) -> bool {
+        self.checker.holds(QuorumInvariant::Durability)
+    }
+}
+
+#[test]
+fn retry_with_larger_context_is_violation() {
+    for (more, holds) in [(false, true), (true, false)] {
+        let mut fixture = CheckerFixture::new();
+        let mut replaces = VersionVector::default();
+        if more {
+            replaces.observe(Dot { actor: Actor(6), count: 1 });
+        }
+        fixture.coordinated(1, Some(replaces));
+        assert_eq!(
+            fixture.is_durable(),
+            holds,
+            "{}",
+            fixture.checker.summary(QuorumInvariant::Durability)
+        );
+    }
+}
+
+#[test]
+fn ack_must_match_disk_contents() {
+    for (replicas, hint, copies, hints, holds) in [
+        (2, false, 2, 0, true),
+        (1, false, 2, 0, false),
+        (1, true, 1, 1, true),
+        (1, true, 2, 0, false),
+        (0, false, 0, 1, false),
+    ] {
+        let mut fixture = CheckerFixture::new();
+        (0..replicas).for_each(|node| fixture.stores(node));
+        if hint {
+            fixture.stores_hint(4);
+        }
+        fixture.acked(copies, hints);
+        assert_eq!(
+            fixture.is_durable(),
+            holds,
+            "{replicas} {hint}: {}",
+            fixture.checker.summary(QuorumInvariant::Durability)
+        );
+    }
+    // A disk wiped before the acknowledgement arrives still counts.
+    let mut fixture = CheckerFixture::new();
+    (0..2).for_each(|node| fixture.stores(node));
+    fixture.wipe(0);
+    fixture.acked(2, 0);
+    assert!(fixture.is_durable());
+    let mut fixture = CheckerFixture::new();
+    (0..2).for_each(|node| fixture.stores(node));
+    fixture.dot.count += 1;
+    fixture.acked(2, 0);
+    assert!(!fixture.is_durable(), "nobody has taken that");
+}
+
+#[test]
+fn only_unrepaired_disk_loss_excuses_lost_write() {
+    let mut fixture = CheckerFixture::new();
+    fixture.stores_hint(4);
+    fixture.acked(0, 1);
+    fixture.event(4, &QuorumEvent::HintsExpired { numbers: Rc::from([0]) });
+    assert!(!fixture.is_durable(), "who gives a hint up has lost no disk");
+    for healed in [false, true] {
+        let mut fixture = CheckerFixture::new();
+        (0..2).for_each(|node| fixture.stores(node));
+        fixture.acked(2, 0);
+        fixture.wipe(0);
+        fixture.stores(0);
+        fixture.wipe(0);
+        assert_eq!(fixture.checker.untested_reason(QuorumInvariant::Durability), None);
+        if healed {
+            fixture.stores(0);
+            // Two repaired losses of one disk do not excuse losing the write.
+            let original = core::mem::take(&mut fixture.cells);
+            fixture.stores(0);
+            fixture.stores(1);
+            fixture.cells = original;
+            assert!(!fixture.is_durable());
+        } else {
+            fixture.wipe(1);
+            assert!(fixture.is_durable(), "both disks were lost");
+        }
+    }
+}
+
+#[test]
+fn preloaded_records_are_checked() {
+    let item = Item { key: Key::new("x"), version: Version::at(1), value: Value::Text("v".into()) };
+    let record = Record::preloaded(item);
+    let replicas: Rc<[NodeId]> = Rc::from([NodeId(0), NodeId(1)]);
+    let boot = |checker: &mut QuorumChecker, node: u32, at: u64, has: bool| {
+        let records: Vec<Record> = has.then(|| record.clone()).into_iter().collect();
+        let replicas: Vec<Rc<[NodeId]>> = has.then(|| replicas.clone()).into_iter().collect();
+        let (records, replicas, hints) = (records.into(), replicas.into(), Rc::from([]));
+        let wiped = !has;
+        checker.observe(
+            NodeId(node),
+            Time(at),
+            1,
+            &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped })),
+        );
+    };
+    let mut checker = QuorumChecker::default();
+    boot(&mut checker, 0, 0, true);
+    boot(&mut checker, 1, 0, true);
+    assert!(checker.holds(QuorumInvariant::Converged));
+    boot(&mut checker, 1, 1_000_000, false);
+    assert_eq!((checker.holds(QuorumInvariant::Converged), checker.divergent_count()), (false, 1));
+    assert_eq!(checker.untested_reason(QuorumInvariant::Durability), None);
+    checker.observe(
+        NodeId(1),
+        Time(2_000_000),
+        2,
+        &QuorumEvent::Stored(record.clone(), ReplicationReason::Repair),
+    );
+    assert_eq!(
+        (checker.untested_reason(QuorumInvariant::Converged), checker.divergent_count()),
+        (None, 0)
+    );
+}
+
+#[test]
+fn requested_quorum_overrides_coordinator_claim() {
+    for (copies, hints, quorum, holds) in [
+        (2, 0, (2, false), true),
+        (1, 1, (2, false), false),
+        (1, 1, (2, true), true),
+        (1, 0, (2, true), false),
+    ] {
+        let mut fixture = CheckerFixture::with_quorum(quorum);
+        fixture.stores(0);
+        fixture.stores(1);
+        fixture.stores_hint(4);
+        fixture.acked(copies, hints);
+        assert_eq!(fixture.is_durable(), holds, "{copies} {hints} {quorum:?}");
+    }
+    // A read that requested two replicas must see the write, even if the coordinator reports one.
+    for required in [1, 2] {
+        let mut fixture = CheckerFixture::with_quorum((2, false));
+        fixture.stores(0);
+        fixture.stores(1);
+        fixture.acked(2, 0);
+        fixture.event(8, &QuorumEvent::ReadInvoked { op: 1, key: Key::new("x"), required });
+        fixture.event(
+            8,
+            &QuorumEvent::ReadCompleted { op: 1, versions: Rc::from([]), alive: 0, copies: 1 },
+        );
+        assert_eq!(fixture.checker.holds(QuorumInvariant::ReadsLatestWrite), required == 1);
+    }
+}
+
+#[test]
+fn client_crash_clears_pending_writes() {
+    for crashes in [false, true] {
+        let (key, version) = (Key::new("x"), Version::at(3));
+        let mut fixture =
+            CheckerFixture { checker: QuorumChecker::default(), ..CheckerFixture::new() };
+        // Another client's write is already pending.
+        fixture.event(
+            8,
+            &QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
+                op: 7,
+                key: key.clone(),
+                version,
+                required: 1,
+                hints_count: true,
+            })),
+        );
+        if crashes {
+            fixture.checker.on_process_exit(NodeId(8));
+        }
+        fixture.begin((1, false));
+        (0..2).for_each(|node| fixture.stores(node));
+        fixture.acked(2, 0);
+        fixture.event(7, &QuorumEvent::ReadInvoked { op: 1, key, required: 2 });
+        let versions = Rc::from([Version::at(7)]);
+        fixture.event(7, &QuorumEvent::ReadCompleted { op: 1, versions, alive: 1, copies: 2 });
+        assert_eq!(
+            fixture.checker.untested_reason(QuorumInvariant::ReadsLatestWrite).is_none(),
+            crashes
+        );
+    }
+}
+
+#[test]
+fn sibling_dropped_without_successor_is_lost() {
+    let mut fixture = CheckerFixture::with_quorum((2, false));
+    (0..2).for_each(|node| fixture.stores(node));
+    fixture.acked(2, 0);
+    let mut other = Cells::default();
+    let cell = Cell { version: Version::at(9), value: Value::Text("w".into()) };
+    other.apply(fixture.cells.context(), Dot { actor: Actor(6), count: 1 }, cell);
+    // No traced write superseded the original.
+    fixture.cells = Rc::new(other);
+    (0..2).for_each(|node| fixture.stores(node));
+    assert!(!fixture.is_durable());
+}
+
+/// A write acknowledged at W = 2, which a read at R = 2 must observe.
+fn acknowledged() -> CheckerFixture {
+    let mut fixture = CheckerFixture::with_quorum((2, false));
+    (0..3).for_each(|node| fixture.stores(node));
+    fixture.acked(2, 0);
+    fixture
+}
+
+fn read_empty(fixture: &mut CheckerFixture) {
+    fixture.event(8, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+    fixture.event(
+        8,
+        &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), alive: 0, copies: 2 },
+    );
+}
+
+#[test]
+fn duplicate_of_acked_write_is_not_new() {
+    for done in [true, false] {
+        let mut fixture = acknowledged();
+        let record = Record { key: Key::new("x"), cells: fixture.cells.clone() };
+        (0..3).for_each(|node| fixture.event(node, &QuorumEvent::TombstonePurged(record.clone())));
+        if !done {
+            // An unacknowledged write may still take effect, which excuses missing the last write.
+            fixture.dot.actor = Actor(6);
+        }
+        fixture.coordinated(1, Some(VersionVector::default()));
+        read_empty(&mut fixture);
+        assert_eq!(fixture.checker.holds(QuorumInvariant::ReadsLatestWrite), !done);
+    }
+}
+
+/// A `LOCAL_QUORUM` write to six replicas, of which the last three are local.
+fn local_quorum_write(copies: impl Iterator<Item = u32>) -> CheckerFixture {
+    let mut fixture = CheckerFixture::with_quorum((2, false));
+    fixture.checker = QuorumChecker::default();
+    fixture.replicas = (0..6).map(NodeId).collect();
+    fixture.begin((2, false));
+    copies.for_each(|node| fixture.stores(node));
+    let replicas = (3..6).map(NodeId).collect();
+    fixture.event(9, &QuorumEvent::LocalQuorumUsed { op: 1, replicas });
+    fixture.acked(2, 0);
+    fixture
+}
+
+#[test]
+fn local_quorums_intersect_within_region() {
+    for (region, missed) in [(None, 0), (Some(0..3), 0), (Some(3..6), 1)] {
+        let mut fixture = local_quorum_write(3..5);
+        assert!(fixture.is_durable(), "{}", fixture.checker.summary(QuorumInvariant::Durability));
+        fixture.event(8, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+        if let Some(region) = region {
+            let replicas = region.map(NodeId).collect();
+            fixture.event(8, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
+        }
+        fixture.event(
+            8,
+            &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), alive: 0, copies: 2 },
+        );
+        assert_eq!(
+            (fixture.checker.coverage().reads, fixture.checker.coverage().stale_reads),
+            (missed, missed)
+        );
+    }
+    // An undetected loss removes the intersection guarantee.
+    let mut fixture = local_quorum_write(3..5);
+    let (records, hints, replicas) = (Rc::from([]), Rc::from([]), Rc::from([]));
+    fixture.event(
+        3,
+        &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped: false })),
+    );
+    fixture.event(8, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+    let replicas = (3..6).map(NodeId).collect();
+    fixture.event(8, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
+    fixture.event(
+        8,
+        &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), alive: 0, copies: 2 },
+    );
+    assert_eq!(fixture.checker.coverage().reads, 0);
+}
+
+#[test]
+fn remote_copies_do_not_count_for_local_quorum() {
+    assert!(!local_quorum_write(2..4).is_durable(), "two copies, and one of them is near");
+    assert!(!local_quorum_write(0..2).is_durable(), "two copies, and both are far");
+}

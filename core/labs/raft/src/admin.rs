@@ -1,0 +1,138 @@
+//! Raft-specific scenario commands: `members n1 n2 n3, learners n4`, `transfer leader to n2`,
+//! `campaign n3` and `snapshot n1`.
+
+use super::replica::LeaderCommand;
+use super::{Config, Process, Request};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::{NodeId, Role};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::setup::CommonConfig;
+
+/// A parsed command whose node names are not yet resolved.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RaftCommand {
+    /// The new voters and learners.
+    Members(Vec<String>, Vec<String>),
+    /// Transfers leadership to the named node.
+    Transfer(String),
+    /// Starts an election even if there is a leader.
+    Campaign,
+    /// Compacts the log into a snapshot.
+    Compact,
+}
+
+/// Parses the arguments after `keyword`. Returns the recipients (empty means all nodes) and the
+/// command.
+pub(super) fn parse(
+    keyword: &str,
+    reader: &mut Reader<'_, '_>,
+) -> ParseResult<(Vec<String>, RaftCommand)> {
+    Ok(match keyword {
+        "members" => {
+            let voters = reader.names("the names of nodes, such as n1 n2 n3")?;
+            reader.accept(",");
+            let learners = match reader.accept("learners") || reader.accept("learner") {
+                true => reader.names("the names of nodes")?,
+                false => Vec::new(),
+            };
+            (Vec::new(), RaftCommand::Members(voters, learners))
+        }
+        "transfer" => {
+            reader.accept("leader");
+            reader.accept("to");
+            let name = String::from(reader.word("the name of a node")?);
+            (Vec::new(), RaftCommand::Transfer(name))
+        }
+        _ => {
+            let names = reader.names("the names of nodes, such as n1 n2")?;
+            (
+                names,
+                if keyword == "campaign" { RaftCommand::Campaign } else { RaftCommand::Compact },
+            )
+        }
+    })
+}
+
+/// The request to deliver to `node`. The scenario does not know the leader, so leader commands go
+/// to every replica.
+pub(super) fn command_request(
+    command: &RaftCommand,
+    cluster: ClusterView<'_, Process>,
+    node: NodeId,
+) -> Option<Request> {
+    let Config::Replica(_) = cluster.config(node)? else { return None };
+    Some(match command {
+        RaftCommand::Members(..) | RaftCommand::Transfer(_) => {
+            Request::Admin(resolve(command, cluster)?)
+        }
+        RaftCommand::Campaign => Request::Campaign,
+        RaftCommand::Compact => Request::Compact,
+    })
+}
+
+/// Resolves the node names of a leader command within this cluster.
+///
+/// Returns `None` for other commands, if no voter or transfer target is in this cluster, or if any
+/// name matches no replica at all: skipping that name would request a different membership.
+pub(super) fn resolve(
+    command: &RaftCommand,
+    cluster: ClusterView<'_, Process>,
+) -> Option<LeaderCommand> {
+    let replicas = |names: &[String]| -> Option<Rc<[NodeId]>> {
+        let is_replica = |node: &NodeId| {
+            cluster.node_table().get(*node).is_some_and(|it| it.role == Role::Replica)
+        };
+        let mut found = Vec::new();
+        for name in names {
+            let mut matches = cluster.node_table().resolve(name);
+            matches.retain(is_replica);
+            if matches.is_empty() {
+                return None;
+            }
+            found.extend(matches.into_iter().filter(|node| cluster.contains(*node)));
+        }
+        found.sort();
+        found.dedup();
+        Some(found.into())
+    };
+    match command {
+        RaftCommand::Members(voters, learners) => {
+            let (voters, learners) = (replicas(voters)?, replicas(learners)?);
+            (!voters.is_empty()).then_some(LeaderCommand::Members(voters, learners))
+        }
+        RaftCommand::Transfer(name) => {
+            replicas(core::slice::from_ref(name))?.first().copied().map(LeaderCommand::Transfer)
+        }
+        RaftCommand::Campaign | RaftCommand::Compact => None,
+    }
+}
+
+/// Node names in the command's arguments, and whether each must denote a single node.
+pub(super) fn referenced_nodes(command: &RaftCommand) -> (Vec<&str>, bool) {
+    match command {
+        RaftCommand::Members(voters, learners) => {
+            (voters.iter().chain(learners).map(String::as_str).collect(), false)
+        }
+        RaftCommand::Transfer(name) => (Vec::from([name.as_str()]), true),
+        RaftCommand::Campaign | RaftCommand::Compact => (Vec::new(), false),
+    }
+}
+
+/// Whether a membership change restores the initial voters. `None` for other commands.
+pub(super) fn restores_initial_members(
+    command: &RaftCommand,
+    common: &CommonConfig,
+    expand_name: &dyn Fn(&str) -> Vec<String>,
+) -> Option<bool> {
+    let RaftCommand::Members(voters, learners) = command else { return None };
+    let mut expanded: Vec<String> = voters.iter().flat_map(|name| expand_name(name)).collect();
+    expanded.sort();
+    expanded.dedup();
+    let has_initial_voters =
+        (1..=common.nodes).all(|number| expanded.contains(&format!("n{number}")));
+    Some(learners.is_empty() && expanded.len() == common.nodes as usize && has_initial_voters)
+}

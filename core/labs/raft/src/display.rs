@@ -1,0 +1,155 @@
+//! Descriptions of messages, timers, requests and trace events.
+
+use super::message::{ClientRequest, Message, OpKind, ReplicaEvent, Request, Timer};
+use super::replica::LeaderCommand;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
+use shardlab_base::number::pluralize;
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_raft::{self as raft, RaftError, Role};
+use shardlab_runtime::client::Op;
+use shardlab_runtime::client::display::format_outcome;
+use shardlab_storage::Value;
+
+/// Formats an operation in scenario syntax.
+#[must_use]
+pub fn format_op(op: &Op) -> String {
+    let mut text = format!("{} {}", op.verb.keyword(), op.key.text());
+    let values = op.expected.iter().chain(&op.value);
+    for value in values.filter(|_| op.verb != OpKind::Delete) {
+        text.push(' ');
+        text.push_str(match value {
+            Value::Tombstone => "null",
+            Value::Text(value) => value,
+            Value::Filler { .. } => "…",
+        });
+    }
+    text
+}
+
+#[must_use]
+pub fn format_client_request(request: &ClientRequest) -> String {
+    let ops: Vec<String> = request.ops.iter().map(format_op).collect();
+    let mut text = ops.join(" and ");
+    if let Some(read_mode) = request.read_mode {
+        text.push_str(" by ");
+        text.push_str(read_mode.keyword());
+    }
+    text
+}
+
+#[must_use]
+pub fn message(message: &Message, nodes: &NodeTable) -> String {
+    match message {
+        Message::Raft(message) => raft::display::message(message),
+        Message::ClientRequest(request) => format_client_request(request),
+        Message::ClientReply { outcomes, .. } => {
+            let texts: Vec<String> = outcomes.iter().map(format_outcome).collect();
+            texts.join(", ")
+        }
+        Message::NotLeader { leader: Some(leader), .. } => format!("ask {}", nodes.name(*leader)),
+        Message::NotLeader { leader: None, .. } => String::from("not here"),
+        Message::JoinRequest { .. } => String::from("let me belong"),
+        Message::LeaveRequest => String::from("let me go"),
+    }
+}
+
+#[must_use]
+pub fn timer(timer: Timer) -> &'static str {
+    match timer {
+        Timer::MembershipRetry => "say hello",
+        Timer::Resend => "send again what was not answered",
+        Timer::NextOperation => "the next operation",
+        Timer::Timeout(_) => "no answer yet",
+        Timer::Raft(timer) => raft::display::timer(timer),
+    }
+}
+
+#[must_use]
+pub fn request(request: &Request) -> String {
+    match request {
+        Request::Get(key) => format!("get {}", key.text()),
+        Request::Put(key, value) => format!("put {} {}", key.text(), value.format()),
+        Request::SetWorkload(Some(_)) => String::from("work"),
+        Request::SetWorkload(None) => String::from("stop working"),
+        Request::Leave => String::from("leave"),
+        Request::Batch(ops, _) => {
+            let ops: Vec<String> = ops.iter().map(format_op).collect();
+            ops.join(" and ")
+        }
+        Request::Admin(LeaderCommand::Members(..)) => String::from("change the members"),
+        Request::Admin(LeaderCommand::Transfer(_)) => String::from("hand leadership over"),
+        Request::Campaign => String::from("stand for election"),
+        Request::Compact => String::from("make a snapshot"),
+    }
+}
+
+#[must_use]
+pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
+    let (lane, kind, text) = match event {
+        ReplicaEvent::Raft(event) => raft::display::note(event, nodes),
+        ReplicaEvent::Applied { index, is_duplicate, .. } => {
+            let text = match is_duplicate {
+                true => format!("entry {} was applied before: nothing is done", index.0),
+                false => format!("entry {} is applied", index.0),
+            };
+            (TimelineLane::Network, "applied", text)
+        }
+        ReplicaEvent::Restored { index, items, .. } => (
+            TimelineLane::Network,
+            "restored",
+            format!("its store is as of entry {}: {}", index.0, pluralize(items.len(), "key")),
+        ),
+        ReplicaEvent::CommandRejected(reason) => {
+            let reason = match reason {
+                RaftError::Members(reason) => reason.message(),
+                RaftError::NotVoter => "that node has no vote, so it cannot lead",
+                RaftError::Transferring => "the lead was being handed over all the time",
+                RaftError::NotLeader(_) => "it does not lead",
+                RaftError::Busy | RaftError::Full => "other changes were under way all the time",
+            };
+            (TimelineLane::Protocol, "refused", format!("does not do it: {reason}"))
+        }
+        ReplicaEvent::TooStale { .. } => {
+            (TimelineLane::Network, "too-stale", String::from("is too far behind to answer"))
+        }
+    };
+    EventDescription::new(lane, kind, text)
+}
+
+/// The `when` keyword that an event triggers, and the node concerned.
+#[must_use]
+pub fn trigger(event: &ReplicaEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+    match event {
+        ReplicaEvent::Raft(event) => {
+            raft::display::event_keyword(event).map(|keyword| (keyword, node))
+        }
+        ReplicaEvent::Applied { .. }
+        | ReplicaEvent::Restored { .. }
+        | ReplicaEvent::TooStale { .. }
+        | ReplicaEvent::CommandRejected(_) => None,
+    }
+}
+
+#[must_use]
+pub fn timeline_marker(event: &ReplicaEvent) -> TimelineMarker {
+    match event {
+        // Becoming a follower is only notable when a leader steps down.
+        ReplicaEvent::Raft(raft::RaftEvent::RoleChanged { role: Role::Follower, .. }) => {
+            TimelineMarker::IfWasLeader
+        }
+        ReplicaEvent::Raft(raft::RaftEvent::TransferAborted) | ReplicaEvent::CommandRejected(_) => {
+            TimelineMarker::Rejected
+        }
+        ReplicaEvent::Raft(raft::RaftEvent::Transferring { .. }) => TimelineMarker::WithNode,
+        ReplicaEvent::Raft(event) if raft::display::event_keyword(event).is_some() => {
+            TimelineMarker::WithNode
+        }
+        ReplicaEvent::Raft(_)
+        | ReplicaEvent::Applied { .. }
+        | ReplicaEvent::Restored { .. }
+        | ReplicaEvent::TooStale { .. } => TimelineMarker::Hidden,
+    }
+}

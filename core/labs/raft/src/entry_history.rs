@@ -1,0 +1,158 @@
+//! Reconstructs the history of a log entry from the trace.
+
+use super::{Message, ReplicaEvent};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_raft::{self as raft, Body, Role};
+use shardlab_runtime::lab::{ExplanationStep, Process, TraceView};
+use shardlab_sim::{Event, SimEventKind, Trace};
+
+const MAX_STEPS: usize = 120;
+
+/// The payload of a trace event that a node of this lab emitted.
+pub(crate) fn lab_event(event: &Event<Process>) -> Option<&ReplicaEvent> {
+    let SimEventKind::Traced(payload) = &event.kind else { return None };
+    payload.get::<crate::Process>()
+}
+
+/// The events that proposed, replicated, acknowledged, committed, truncated or applied the entry at
+/// `index` and `term`.
+#[must_use]
+pub fn explain(
+    TraceView { trace, nodes }: TraceView<'_>,
+    cluster: usize,
+    index: u64,
+    term: u32,
+) -> Vec<ExplanationStep> {
+    let mut tracker = EntryTracker { nodes, index, term, ..EntryTracker::new(nodes) };
+    let mut steps = Vec::new();
+    let mut leader_terms: Vec<(NodeId, u32)> = Vec::new();
+    for event in trace.since(0) {
+        if steps.len() >= MAX_STEPS {
+            break;
+        }
+        if nodes.get(event.node).is_none_or(|actor| actor.cluster != cluster) {
+            continue;
+        }
+        if let Some(ReplicaEvent::Raft(raft::RaftEvent::RoleChanged {
+            role: Role::Leader,
+            term,
+            ..
+        })) = lab_event(event)
+        {
+            leader_terms.retain(|(node, _)| *node != event.node);
+            leader_terms.push((event.node, term.0));
+        }
+        let is_leader = leader_terms
+            .iter()
+            .any(|(node, leader_term)| *node == event.node && *leader_term == tracker.term);
+        if let Some(text) = tracker.describe_step(event, trace, is_leader) {
+            steps.push(ExplanationStep { seq: event.seq, text });
+        }
+    }
+    steps
+}
+
+struct EntryTracker<'a> {
+    nodes: &'a NodeTable,
+    index: u64,
+    term: u32,
+    /// Nodes whose logs contain the entry.
+    holders: Vec<NodeId>,
+    /// Nodes whose acknowledgement has reached the leader.
+    acked: Vec<NodeId>,
+    /// Nodes that know the entry is committed.
+    committed: Vec<NodeId>,
+    applied: Vec<NodeId>,
+}
+
+impl<'a> EntryTracker<'a> {
+    fn new(nodes: &'a NodeTable) -> Self {
+        let none = Vec::new;
+        Self {
+            nodes,
+            index: 0,
+            term: 0,
+            holders: none(),
+            acked: none(),
+            committed: none(),
+            applied: none(),
+        }
+    }
+
+    /// Describes `event` if it concerns the tracked entry.
+    fn describe_step(
+        &mut self,
+        event: &Event<Process>,
+        trace: &Trace<Process>,
+        is_leader: bool,
+    ) -> Option<String> {
+        let node = event.node;
+        let has_entry = self.holders.contains(&node);
+        match (lab_event(event), &event.kind) {
+            (Some(ReplicaEvent::Raft(raft::RaftEvent::Appended { after, entries })), _) => {
+                let offset = self.index.checked_sub(after.0 + 1)?;
+                let entry = entries.get(usize::try_from(offset).ok()?)?;
+                if entry.term.0 != self.term {
+                    self.holders.retain(|other| *other != node);
+                    return has_entry.then(|| String::from("holds another entry in its place"));
+                }
+                if has_entry {
+                    return None;
+                }
+                let first = self.holders.is_empty();
+                self.holders.push(node);
+                Some(String::from(match first {
+                    true => "proposes it, as the leader of its term",
+                    false => "has it in its log",
+                }))
+            }
+            (Some(ReplicaEvent::Raft(raft::RaftEvent::Truncated { after })), _) if has_entry => {
+                (after.0 < self.index).then(|| {
+                    self.holders.retain(|other| *other != node);
+                    String::from("cuts it off its log")
+                })
+            }
+            (Some(ReplicaEvent::Raft(raft::RaftEvent::Committed { upto, .. })), _) => {
+                if !has_entry || upto.0 < self.index || self.committed.contains(&node) {
+                    return None;
+                }
+                self.committed.push(node);
+                let suffix = match upto.0 - self.index {
+                    0 => String::new(),
+                    more => format!(", with {more} behind it"),
+                };
+                Some(match is_leader {
+                    true => format!("commits it{suffix}: a majority has it on disk"),
+                    false => format!("learns that it is committed{suffix}"),
+                })
+            }
+            (Some(ReplicaEvent::Applied { index, is_duplicate, .. }), _)
+                if index.0 == self.index && has_entry =>
+            {
+                let was_applied = self.applied.contains(&node);
+                self.applied.push(node);
+                Some(String::from(match (is_duplicate, was_applied) {
+                    (true, _) => "passes over it: done before",
+                    (false, true) => "applies it anew, after a restart",
+                    (false, false) => "applies it",
+                }))
+            }
+            (_, SimEventKind::Delivered { from }) if is_leader && !self.acked.contains(from) => {
+                let SimEventKind::Sent { message, .. } = &trace.get(event.cause)?.kind else {
+                    return None;
+                };
+                let Message::Raft(message) = message.get::<crate::Process>()? else { return None };
+                let Body::Appended { upto } = message.body else { return None };
+                if upto.0 < self.index || !self.holders.contains(from) {
+                    return None;
+                }
+                self.acked.push(*from);
+                Some(format!("hears that {} has it on its disk", self.nodes.name(*from)))
+            }
+            _ => None,
+        }
+    }
+}

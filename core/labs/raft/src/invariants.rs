@@ -1,0 +1,257 @@
+//! Exposes Raft's safety invariants to scenario expectations.
+//!
+//! The monitor inspects disks as well as trace events, because a buggy node or a disk that fakes
+//! syncs can misreport its state. It also records each disk's committed prefix in the ledger, which
+//! detects lost keys.
+
+use super::kv::Kv;
+use super::{Config, Process, ReplicaEvent};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_raft::disk::Corruption;
+use shardlab_raft::invariants as check;
+use shardlab_raft::{self as raft, Membership};
+use shardlab_runtime::lab::Invariant;
+use shardlab_runtime::lab::Monitor;
+use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::metric::CommonMetrics;
+use shardlab_sim::Fault;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RaftKvInvariant {
+    /// All of Raft's invariants together.
+    Agreement,
+    Single(check::RaftInvariant),
+}
+
+/// Checks one cluster's invariants after each event.
+#[derive(Clone, Debug, Default)]
+pub struct RaftMonitor(Box<check::RaftChecker>);
+
+impl RaftMonitor {
+    fn on_event(
+        &mut self,
+        meta: EventMeta,
+        event: &ReplicaEvent,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> bool {
+        let EventMeta { at, seq, node } = meta;
+        match event {
+            ReplicaEvent::Raft(event) => {
+                let committed = self.0.committed();
+                self.0.observe(at, seq, node, event);
+                let raft::RaftEvent::Committed { upto, counted: quorum_members } = event else {
+                    return false;
+                };
+                if let Some(members) = quorum_members {
+                    self.check_commit_durability(meta, *upto, members, cluster);
+                }
+                // Newly committed entries may have reached the disks earlier.
+                let advanced = self.0.committed() > committed;
+                let nodes = cluster.nodes().take_while(|_| advanced);
+                nodes.fold(false, |quorum_members, node| {
+                    self.update_ledger(node, cluster, common) | quorum_members
+                })
+            }
+            ReplicaEvent::Applied { index, digest, .. }
+            | ReplicaEvent::Restored { index, digest, .. } => {
+                self.0.on_applied(at, seq, node, *index, *digest);
+                false
+            }
+            ReplicaEvent::TooStale { .. } | ReplicaEvent::CommandRejected(_) => false,
+        }
+    }
+
+    fn on_fault(
+        &mut self,
+        node: NodeId,
+        fault: Fault,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> bool {
+        match fault {
+            Fault::Started => self.0.on_started(node),
+            Fault::Wiped => self.0.on_wiped(node),
+            Fault::Unsynced { .. } => self.0.on_disk_lied(node),
+            Fault::Torn { .. } | Fault::Corrupted => {}
+            _ => return false,
+        }
+        self.update_ledger(node, cluster, common)
+    }
+
+    fn on_write_completed(&mut self, node: NodeId, cluster: &ClusterView<'_, Process>) {
+        let Some(disk) = cluster.durable(node) else { return };
+        self.0.on_persisted(node, disk.log.last());
+        if cluster.disk(node).durability_lag.is_some() {
+            self.0.on_disk_lied(node);
+        }
+    }
+
+    /// Records how much of the committed log is on a replica's disk, and returns whether that
+    /// changed.
+    ///
+    /// Writes that a faulty disk acknowledged without syncing count until a crash drops them: no
+    /// event marks their eventual sync, and nothing is lost before the crash.
+    fn update_ledger(
+        &self,
+        node: NodeId,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> bool {
+        let replica =
+            cluster.contains(node) && matches!(cluster.config(node), Some(Config::Replica(_)));
+        let Some(disk) = cluster.durable(node).filter(|_| replica) else { return false };
+        let acknowledged = cluster.acknowledged_durable(node);
+        let disk = acknowledged.as_ref().unwrap_or(disk);
+        let upto = match disk.corruption == Corruption::default() {
+            true => self.0.committed_prefix(disk),
+            false => self.0.committed_prefix(&disk.recover().durable),
+        };
+        if common.ledger.durable_index(node) == Some(upto.0) {
+            return false;
+        }
+        common.ledger.record_durable_index(node, upto.0, cluster.now());
+        true
+    }
+
+    /// Checks that an entry committed by the leader is durable on a quorum.
+    fn check_commit_durability(
+        &mut self,
+        meta: EventMeta,
+        upto: raft::Index,
+        members: &Membership,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        let EventMeta { at, seq, node } = meta;
+        let Some(Process::Replica(replica)) = cluster.machine(node) else { return };
+        // The leader may have compacted its log in this step, but compaction retains the latest
+        // entries.
+        let Some(term) = replica.raft().log().term(upto) else { return };
+        let entry_id = raft::EntryId::new(upto, term);
+        let has_entry = |voter: NodeId| {
+            cluster.durable(voter).is_some_and(|disk: &raft::Durable<Kv>| {
+                disk.replica == Some(members.replica_of(voter)) && disk.covers(entry_id)
+            })
+        };
+        self.0.check_durability(at, seq, node, entry_id, members, has_entry);
+    }
+}
+
+impl Monitor<Process> for RaftMonitor {
+    fn observe(
+        &mut self,
+        meta: EventMeta,
+        observation: Observation<'_, ReplicaEvent>,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> MonitorResult {
+        let violations_before = self.0.violation_count();
+        let changed = match observation {
+            Observation::Client(_) => return MonitorResult::default(),
+            Observation::Lab(event) => self.on_event(meta, event, cluster, common),
+            Observation::WriteCompleted => {
+                self.on_write_completed(meta.node, cluster);
+                self.update_ledger(meta.node, cluster, common)
+            }
+            Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
+        };
+        MonitorResult {
+            violated: self.0.violation_count() != violations_before,
+            metrics_changed: changed,
+        }
+    }
+}
+
+type RaftCheckInput<'p> = CheckInput<'p, RaftMonitor, super::metrics::RaftMetrics>;
+
+impl RaftKvInvariant {
+    fn first_violation(self, input: RaftCheckInput<'_>) -> Option<&check::Violation> {
+        let mut violations = input.monitor.0.violations().iter();
+        match self {
+            Self::Agreement => violations.next(),
+            Self::Single(law) => violations.find(|violation| violation.invariant == law),
+        }
+    }
+}
+
+impl Invariant<Process> for RaftKvInvariant {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        Some(Self::Single(match keyword {
+            "agreement" => return Some(Self::Agreement),
+            "one-leader" => check::RaftInvariant::ElectionSafety,
+            "one-vote" => check::RaftInvariant::OneVote,
+            "leader-appends" => check::RaftInvariant::LeaderAppendOnly,
+            "log-matching" => check::RaftInvariant::LogMatching,
+            "leader-complete" => check::RaftInvariant::LeaderCompleteness,
+            "same-state" => check::RaftInvariant::StateMachineSafety,
+            "committed-stays" => check::RaftInvariant::CommitStability,
+            "no-way-back" => check::RaftInvariant::Monotonicity,
+            "stored" => check::RaftInvariant::Durability,
+            "same-digest" => check::RaftInvariant::ReplicaConsistency,
+            _ => return None,
+        }))
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        match self {
+            Self::Agreement | Self::Single(_) => false,
+        }
+    }
+
+    fn holds(self, input: RaftCheckInput<'_>) -> bool {
+        self.first_violation(input).is_none()
+    }
+
+    fn vacuous_reason(self, input: RaftCheckInput<'_>) -> Option<&'static str> {
+        let coverage = input.monitor.0.coverage();
+        let (message, exercised) = match self {
+            Self::Agreement => ("nothing was agreed on", coverage.commits > 0),
+            Self::Single(law) => law.exercised(&coverage),
+        };
+        (!exercised && self.holds(input)).then_some(message)
+    }
+
+    fn describe(self, inputs: &[RaftCheckInput<'_>], nodes: &NodeTable) -> String {
+        if let Some(first) = inputs.iter().find_map(|input| self.first_violation(*input)) {
+            return format!(
+                "{}: {}",
+                first.invariant.description(),
+                resolve_node_ids(&first.message, nodes)
+            );
+        }
+        let coverage = || inputs.iter().map(|input| input.monitor.0.coverage());
+        let leaders: u64 = coverage().map(|coverage| u64::from(coverage.leaders)).sum();
+        let commits: u64 = coverage().map(|coverage| coverage.commits).sum();
+        let election = if leaders == 1 { "election" } else { "elections" };
+        let entry = if commits == 1 { "entry" } else { "entries" };
+        format!("{leaders} {election}, {commits} {entry} committed, no invariant violated")
+    }
+
+    fn evidence(self, inputs: &[RaftCheckInput<'_>]) -> Vec<u32> {
+        let first = inputs.iter().find_map(|input| self.first_violation(*input)).into_iter();
+        first
+            .flat_map(|violation| violation.conflicting_seq.into_iter().chain([violation.seq]))
+            .collect()
+    }
+}
+
+/// Replaces each `#id` in a message with the node's name.
+fn resolve_node_ids(message: &str, nodes: &NodeTable) -> String {
+    let mut text = String::with_capacity(message.len() + 8);
+    let mut rest = message;
+    while let Some((before, after)) = rest.split_once('#') {
+        text.push_str(before);
+        let digits = after.bytes().take_while(u8::is_ascii_digit).count();
+        match after[..digits].parse() {
+            Ok(number) => text.push_str(&nodes.name(NodeId(number))),
+            Err(_) => text.push('#'),
+        }
+        rest = &after[digits..];
+    }
+    text.push_str(rest);
+    text
+}

@@ -1,0 +1,145 @@
+//! Per-cluster Raft metrics, aggregated from trace events.
+
+use super::kv::Kv;
+use super::message::ReplicaEvent;
+use alloc::collections::BTreeMap;
+use shardlab_base::number::Number;
+use shardlab_base::{NodeId, Time};
+use shardlab_raft::{RaftEvent as Log, Role};
+use shardlab_runtime::lab::{LeadershipChange, MetricsCollector};
+use shardlab_runtime::metric::CommonMetrics;
+
+#[derive(Clone, Debug, Default)]
+pub struct RaftMetrics {
+    /// Number of elections won.
+    pub elections: u64,
+    pub max_term: u64,
+    /// Highest commit index on any node.
+    pub commit_index: u64,
+    pub last_commit_at: Time,
+    pub truncations: u64,
+    pub snapshots_taken: u64,
+    pub snapshots_installed: u64,
+    pub peak_log_len: u64,
+    /// Commands skipped by deduplication, summed over all nodes.
+    pub duplicate_commands: u64,
+    /// Snapshot index and last index of each node's log.
+    log_bounds: BTreeMap<NodeId, (u64, u64)>,
+}
+
+impl MetricsCollector for RaftMetrics {
+    type Event = ReplicaEvent;
+
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        _: u32,
+        event: &ReplicaEvent,
+        common: &mut CommonMetrics,
+    ) {
+        match event {
+            ReplicaEvent::Raft(event) => {
+                let elections = self.elections;
+                self.record_raft_event(node, at, event);
+                let bucket = common.series.bucket_mut(at);
+                bucket.elections += (self.elections - elections) as u32;
+                (bucket.committed, bucket.max_log_len) =
+                    (self.commit_index, self.longest_log_len());
+            }
+            ReplicaEvent::Applied { items, is_duplicate, .. } => {
+                self.duplicate_commands += u64::from(*is_duplicate);
+                for item in items.iter() {
+                    common.ledger.record_replica(node, item, at);
+                }
+            }
+            ReplicaEvent::Restored { items, .. } => common.ledger.resync(node, items.iter(), at),
+            ReplicaEvent::TooStale { .. } | ReplicaEvent::CommandRejected(_) => {}
+        }
+    }
+
+    fn leadership_change(event: &ReplicaEvent) -> Option<LeadershipChange> {
+        match event {
+            ReplicaEvent::Raft(Log::RoleChanged { role: Role::Leader, term, .. }) => {
+                Some(LeadershipChange::Elected(term.0))
+            }
+            ReplicaEvent::Raft(Log::RoleChanged { .. }) => Some(LeadershipChange::SteppedDown),
+            _ => None,
+        }
+    }
+
+    fn aggregate<'m>(
+        name: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        now: Time,
+    ) -> Option<Number> {
+        let sum = |f: fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
+        let max = |f: fn(&Self) -> u64| clusters.clone().map(f).max().unwrap_or(0);
+        Some(match name {
+            "elections" => Number::count(sum(|m| m.elections)),
+            "terms" => Number::count(max(|m| m.max_term)),
+            "committed" => Number::count(max(|m| m.commit_index)),
+            "idle" => {
+                let idle = clusters.clone().map(|m| now.since(m.last_commit_at).0).max();
+                Number::time(idle.unwrap_or(0))
+            }
+            "truncated" => Number::count(sum(|m| m.truncations)),
+            "snapshots" => Number::count(sum(|m| m.snapshots_taken)),
+            "installed" => Number::count(sum(|m| m.snapshots_installed)),
+            "log" => Number::count(max(|m| m.peak_log_len)),
+            "repeated" => Number::count(sum(|m| m.duplicate_commands)),
+            _ => return None,
+        })
+    }
+}
+
+impl RaftMetrics {
+    fn record_raft_event(&mut self, node: NodeId, at: Time, event: &Log<Kv>) {
+        match event {
+            Log::RoleChanged { role, term, .. } => {
+                self.elections += u64::from(*role == Role::Leader);
+                self.max_term = self.max_term.max(u64::from(term.0));
+            }
+            Log::Appended { after, entries } => {
+                let log_bounds = self.log_bounds.entry(node).or_default();
+                log_bounds.1 = after.0 + entries.len() as u64;
+                self.peak_log_len =
+                    self.peak_log_len.max(log_bounds.1.saturating_sub(log_bounds.0));
+            }
+            Log::Truncated { after } => {
+                self.truncations += 1;
+                self.log_bounds.entry(node).or_default().1 = after.0;
+            }
+            Log::Committed { upto, .. } => {
+                if upto.0 > self.commit_index {
+                    self.commit_index = upto.0;
+                    self.last_commit_at = at;
+                }
+            }
+            Log::Compacted { last_included: mark, .. } => {
+                self.snapshots_taken += 1;
+                self.log_bounds.entry(node).or_default().0 = mark.index.0;
+            }
+            Log::SnapshotInstalled { last_included: mark, .. } => {
+                self.snapshots_installed += 1;
+                self.log_bounds.insert(node, (mark.index.0, mark.index.0));
+            }
+            Log::Voted { .. }
+            | Log::Members { .. }
+            | Log::Transferring { .. }
+            | Log::TransferAborted
+            | Log::QuorumLost { .. }
+            | Log::SnapshotSent { .. }
+            | Log::DiskLost { .. }
+            | Log::FollowerLostData { .. }
+            | Log::CommitConflict { .. } => {}
+        }
+    }
+
+    /// Current number of entries in the longest log.
+    #[must_use]
+    pub fn longest_log_len(&self) -> u64 {
+        let lengths = self.log_bounds.values().map(|(base, end)| end.saturating_sub(*base));
+        lengths.max().unwrap_or(0)
+    }
+}

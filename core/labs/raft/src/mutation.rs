@@ -1,0 +1,69 @@
+//! Mutates in-flight messages. These faults are outside Raft's failure model.
+
+use super::kv::Command;
+use super::message::{ClientRequest, Message, Outcome};
+use alloc::rc::Rc;
+use shardlab_raft::{self as raft, Body, Entry, EntryData, Term};
+use shardlab_runtime::client::Op;
+use shardlab_runtime::lab::MessageMutation;
+use shardlab_storage::{Item, Value};
+
+/// Returns the mutated message, or `None` if the mutation does not apply to it.
+#[must_use]
+pub fn mutate(message: &Message, mutation: &MessageMutation) -> Option<Message> {
+    match (mutation, message) {
+        (MessageMutation::Term(term), Message::Raft(message)) => {
+            let body = message.body.clone();
+            Some(Message::Raft(Rc::new(raft::Message {
+                term: Term(*term),
+                replica: message.replica,
+                to: message.to,
+                body,
+            })))
+        }
+        (MessageMutation::Value(value), Message::Raft(message)) => {
+            let Body::Append { prev, entries, commit, acked } = &message.body else {
+                return None;
+            };
+            let entries = entries.iter().map(|entry| match &entry.data {
+                EntryData::Command(command) => {
+                    let ops = command.ops.iter().map(|op| with_value(op, value)).collect();
+                    let command = Command::new(command.session, command.seq, ops);
+                    Entry::new(entry.term, EntryData::Command(Rc::new(command)))
+                }
+                EntryData::Noop | EntryData::Members(_) => entry.clone(),
+            });
+            let (prev, commit, acked) = (*prev, *commit, *acked);
+            let body = Body::Append { prev, entries: entries.collect(), commit, acked };
+            Some(Message::Raft(Rc::new(raft::Message {
+                term: message.term,
+                replica: message.replica,
+                to: message.to,
+                body,
+            })))
+        }
+        (MessageMutation::Value(value), Message::ClientRequest(request)) => {
+            let ops = request.ops.iter().map(|op| with_value(op, value)).collect();
+            Some(Message::ClientRequest(Rc::new(ClientRequest {
+                ops,
+                ..ClientRequest::clone(request)
+            })))
+        }
+        (MessageMutation::Value(value), Message::ClientReply { op, outcomes, index }) => {
+            let outcomes = outcomes.iter().map(|outcome| match outcome {
+                Outcome::Found(item) => {
+                    let value = Value::Text(value.clone());
+                    Outcome::Found(Rc::new(Item { value, ..Item::clone(item) }))
+                }
+                other => other.clone(),
+            });
+            Some(Message::ClientReply { op: *op, outcomes: outcomes.collect(), index: *index })
+        }
+        _ => None,
+    }
+}
+
+fn with_value(op: &Op, value: &Rc<str>) -> Op {
+    let value = op.value.as_ref().map(|_| Value::Text(value.clone()));
+    Op { value, ..op.clone() }
+}

@@ -1,0 +1,68 @@
+//! Attributes messages to reads, for the `messages-per-read` metric.
+
+use super::kv::Kv;
+use super::read_mode::ReadMode;
+use super::{Message, Process, ReplicaEvent, Timer};
+use shardlab_raft::{self as raft, Body, Entry, EntryData, Role};
+use shardlab_runtime::lab::{MessageRole, ReadAttribution, TimerRole};
+
+/// A whole message, in millionths.
+const FULL_SHARE: u32 = 1_000_000;
+
+impl ReadAttribution<ReplicaEvent> for Process {
+    fn message_role(message: &Message) -> MessageRole {
+        match message {
+            Message::ClientRequest(request) => MessageRole::Request {
+                op: request.op,
+                is_read: request.read_mode.is_some(),
+                // A read through the log is committed as a write is.
+                propagates: request.read_mode == Some(ReadMode::Log),
+            },
+            Message::ClientReply { op, .. } | Message::NotLeader { op, .. } => {
+                MessageRole::Response(*op)
+            }
+            Message::JoinRequest { .. } | Message::LeaveRequest => MessageRole::Other,
+            Message::Raft(message) => match &message.body {
+                Body::ReadIndex { .. } | Body::ReadIndexReply { .. } => MessageRole::Read,
+                Body::Heartbeat { round: 1.., .. } => MessageRole::Round,
+                Body::Append { entries, .. } => MessageRole::Partial(read_share(entries)),
+                Body::Heartbeat { .. }
+                | Body::HeartbeatReply { .. }
+                | Body::Appended { .. }
+                | Body::Rejected { .. } => MessageRole::Propagate,
+                Body::RequestVote { .. }
+                | Body::Vote { .. }
+                | Body::InstallSnapshot { .. }
+                | Body::SnapshotAck { .. }
+                | Body::DataLost
+                | Body::TimeoutNow => MessageRole::Other,
+            },
+        }
+    }
+
+    fn timer_role(timer: Timer) -> TimerRole {
+        match timer {
+            Timer::Raft(raft::Timer::Stored(_)) => TimerRole::WriteCompleted,
+            Timer::Raft(raft::Timer::Heartbeat) => TimerRole::Round,
+            Timer::Raft(_)
+            | Timer::MembershipRetry
+            | Timer::Resend
+            | Timer::NextOperation
+            | Timer::Timeout(_) => TimerRole::Other,
+        }
+    }
+
+    fn starts_periodic_round(event: &ReplicaEvent) -> bool {
+        matches!(event, ReplicaEvent::Raft(raft::RaftEvent::RoleChanged { role: Role::Leader, .. }))
+    }
+}
+
+/// The fraction of `entries` that are read-only commands, in millionths.
+fn read_share(entries: &[Entry<Kv>]) -> u32 {
+    let is_read = |entry: &&Entry<Kv>| match &entry.data {
+        EntryData::Command(command) => command.ops.iter().all(|op| op.verb.is_read()),
+        EntryData::Noop | EntryData::Members(_) => false,
+    };
+    let count = entries.iter().filter(is_read).count() as u64;
+    (count * u64::from(FULL_SHARE)).checked_div(entries.len() as u64).unwrap_or(0) as u32
+}

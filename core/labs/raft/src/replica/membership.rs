@@ -1,0 +1,166 @@
+//! Join and leave requests, and execution of admin commands on the leader.
+
+use super::LeaderCommand;
+use crate::machine::ProcessContext;
+use crate::message::{Message, ReplicaEvent, Timer};
+use alloc::rc::Rc;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::RaftError;
+
+const MEMBERSHIP_RETRY_INTERVAL: Duration = Duration::millis(100);
+
+/// An admin command that cannot run within this time is dropped.
+const COMMAND_TIMEOUT: Duration = Duration::seconds(10);
+
+impl super::Replica {
+    /// Sends the outstanding join or leave request, if any, and schedules a retry.
+    pub(super) fn send_membership_request(&mut self, ctx: &mut ProcessContext<'_>) {
+        let me = ctx.id;
+        let Some(message) = self.membership_request(me) else { return };
+        ctx.set_timer(Timer::MembershipRetry, MEMBERSHIP_RETRY_INTERVAL);
+        let initial_voters = &self.config.initial_voters;
+        let leader = self.raft().leader();
+        let to = leader.or_else(|| {
+            let at = ctx.rng.below(initial_voters.len().max(1) as u64) as usize;
+            initial_voters.get(at).copied()
+        });
+        match to {
+            Some(to) if to == me => self.handle_membership_request(me, None),
+            Some(to) => ctx.send(to, message),
+            None => {}
+        }
+    }
+
+    /// The join or leave request that the current membership does not yet satisfy.
+    pub(super) fn membership_request(&self, me: NodeId) -> Option<Message> {
+        let members = self.raft().members();
+        if self.is_leaving {
+            return members.contains(me).then_some(Message::LeaveRequest);
+        }
+        let voter = self.config.join_as_voter?;
+        let has_joined = members.is_voter(me) || (!voter && members.learners.contains(&me));
+        (!has_joined).then_some(Message::JoinRequest { voter })
+    }
+
+    #[must_use]
+    pub fn pending_command(&self) -> Option<&LeaderCommand> {
+        self.pending_command.as_ref().map(|(command, _)| command)
+    }
+
+    #[must_use]
+    pub fn has_membership_request(&self, me: NodeId) -> bool {
+        self.membership_request(me).is_some()
+    }
+
+    /// Whether the node was told to leave since it last started.
+    #[must_use]
+    pub fn is_leaving(&self) -> bool {
+        self.is_leaving
+    }
+
+    /// Queues a join request, or a leave request if `join_as_voter` is `None`.
+    pub(super) fn handle_membership_request(&mut self, node: NodeId, join_as_voter: Option<bool>) {
+        self.join_requests.retain(|(joiner, _)| *joiner != node);
+        match join_as_voter {
+            Some(voter) => self.join_requests.push((node, voter)),
+            None => {
+                let members = self.raft().members();
+                let without = |list: &[NodeId]| -> Rc<[NodeId]> {
+                    list.iter().copied().filter(|other| *other != node).collect()
+                };
+                let command =
+                    LeaderCommand::Members(without(&members.voters), without(&members.learners));
+                if members.contains(node) && !members.is_joint() {
+                    self.pending_command.get_or_insert((command, Time::NEVER));
+                }
+            }
+        }
+    }
+
+    /// Drops a follower's pending command once it is complete or a leader has had the chance to run
+    /// it.
+    ///
+    /// Every replica receives the command, but it is meant for the current leader, or the next one
+    /// if there is none. A follower that kept it would replay it when elected much later.
+    pub(super) fn discard_obsolete_command(&mut self) {
+        let members = self.raft().members();
+        let Some((command, received_at)) = &self.pending_command else { return };
+        let done = match command {
+            LeaderCommand::Transfer(to) => self.raft().leader() == Some(*to),
+            LeaderCommand::Members(voters, learners) => {
+                let same = |current: &[NodeId], target: &[NodeId]| {
+                    current.len() == target.len()
+                        && target.iter().all(|node| current.contains(node))
+                };
+                !members.is_joint()
+                    && same(&members.voters, voters)
+                    && same(&members.learners, learners)
+            }
+        };
+        // A message from an already crashed leader may have been in flight when the command
+        // arrived.
+        let margin = self.config.raft.election_timeout.0;
+        // A leaving node retries, so the next leader recreates its command.
+        if done
+            || *received_at == Time::NEVER
+            || self.raft().has_leader_contact_since(*received_at + margin)
+        {
+            self.pending_command = None;
+        }
+    }
+
+    /// Attempts the pending admin command, then the oldest join request.
+    pub(super) fn run_leader_commands(&mut self, ctx: &mut ProcessContext<'_>) {
+        let is_expired = |received_at: Time, now: Time| {
+            received_at != Time::NEVER && now.since(received_at) > COMMAND_TIMEOUT
+        };
+        if let Some((command, received_at)) = self.pending_command.clone() {
+            let result = match &command {
+                _ if is_expired(received_at, ctx.now) => Err(RaftError::Busy),
+                LeaderCommand::Members(voters, learners) => ctx
+                    .within(|inner| self.raft_mut().reconfigure(voters, learners, inner))
+                    .map(|_| ()),
+                LeaderCommand::Transfer(to) => {
+                    ctx.within(|inner| self.raft_mut().transfer(*to, inner))
+                }
+            };
+            // Only transient errors are retried, until the timeout.
+            let is_retryable = matches!(result, Err(RaftError::Busy | RaftError::Transferring));
+            if !is_retryable || is_expired(received_at, ctx.now) {
+                self.pending_command = None;
+                let rejection =
+                    result.err().filter(|error| !matches!(error, RaftError::NotLeader(_)));
+                if let Some(error) = rejection.filter(|error| self.last_rejection != Some(*error)) {
+                    ctx.trace(ReplicaEvent::CommandRejected(error));
+                }
+                self.last_rejection = rejection;
+            }
+        }
+        let Some((joiner, voter)) = self.join_requests.first().copied() else { return };
+        let members = self.raft().members().clone();
+        if members.is_voter(joiner) || (!voter && members.learners.contains(&joiner)) {
+            self.join_requests.remove(0);
+            return;
+        }
+        let mut voters = members.voters.clone();
+        let mut learners = members.learners.clone();
+        // Do not displace another joining node that is still catching up, unless it is
+        // unresponsive.
+        let timeout = self.config.raft.election_timeout.0;
+        let other_is_catching_up = self.raft().progress().iter().any(|(node, progress)| {
+            let is_alive = progress.last_contact.is_some_and(|at| ctx.now.since(at) <= timeout);
+            members.is_pending_voter(*node) && is_alive
+        });
+        if members.is_pending_voter(joiner) || other_is_catching_up {
+            return;
+        }
+        learners.retain(|learner| *learner != joiner);
+        if voter {
+            voters.push(joiner);
+        } else {
+            learners.push(joiner);
+        }
+        // A failed attempt is retried on the next input.
+        let _ = ctx.within(|inner| self.raft_mut().reconfigure(&voters, &learners, inner));
+    }
+}

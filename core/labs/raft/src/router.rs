@@ -1,0 +1,210 @@
+//! Client-side routing: one request at a time, sent to the last known leader.
+//!
+//! Retries reuse the sequence number, so the store can deduplicate them. Reads that need no leader
+//! go to a random replica.
+
+use super::kv::{ClientId, CommandResult};
+use super::machine::{Process, ProcessContext};
+use super::message::{ClientRequest, Message, OpKind, Outcome, ReplicaEvent, Request, Timer};
+use super::read_mode::ReadMode;
+use super::replica::session_id;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use shardlab_base::{Duration, NodeId, Rng};
+use shardlab_raft::Index;
+use shardlab_runtime::client::workload::Workload;
+use shardlab_runtime::client::{
+    self, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ValueCache,
+};
+use shardlab_storage::{Key, Value};
+
+pub type ClientConfig = client::Config<RouterConfig>;
+
+#[derive(Clone, Debug)]
+pub struct RouterConfig {
+    pub replicas: Rc<[NodeId]>,
+    /// Default for reads that specify no mode.
+    pub read_mode: ReadMode,
+}
+
+#[derive(Clone, Debug)]
+pub struct LeaderRouter {
+    config: Rc<ClientConfig>,
+    session: ClientId,
+    target: Option<NodeId>,
+    /// Lower bound for read-your-writes; `last_seen_index` is the bound for monotonic reads.
+    last_write_index: Index,
+    last_seen_index: Index,
+    value_cache: ValueCache,
+}
+
+#[derive(Clone, Debug)]
+pub struct PendingRequest {
+    request: Rc<ClientRequest>,
+    redirects: u32,
+}
+
+const REDIRECTS_PER_BACKOFF: u32 = 3;
+const REDIRECT_BACKOFF: Duration = Duration::millis(20);
+impl LeaderRouter {
+    /// The presumed leader.
+    #[must_use]
+    pub fn target(&self) -> Option<NodeId> {
+        self.target
+    }
+
+    fn next_replica(&self) -> Option<NodeId> {
+        let replicas = &self.config.router.replicas;
+        let position = replicas.iter().position(|replica| Some(*replica) == self.target);
+        replicas.get(position.map_or(0, |position| (position + 1) % replicas.len())).copied()
+    }
+}
+
+impl From<ClientTimer> for Timer {
+    fn from(timer: ClientTimer) -> Self {
+        match timer {
+            ClientTimer::Next => Self::NextOperation,
+            ClientTimer::Timeout(op) => Self::Timeout(op),
+        }
+    }
+}
+
+impl Router for LeaderRouter {
+    type Process = Process;
+    type Event = ReplicaEvent;
+    type Config = RouterConfig;
+    type Ops = Rc<[Op]>;
+    type Outcomes = CommandResult;
+    type Mode = ReadMode;
+    type RouteState = PendingRequest;
+
+    const MAX_IN_FLIGHT: usize = 1;
+    const MAX_QUEUED: usize = 256;
+    const RESEND_TIMER: Option<Timer> = Some(Timer::Resend);
+    const TRACE_BEFORE_REPLY: bool = true;
+
+    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
+        let session = session_id(ctx.id, ctx.rng.next_u64());
+        let (target, value_cache) = (None, ValueCache::default());
+        let (last_write_index, last_seen_index) = (Index(0), Index(0));
+        (
+            Self {
+                config: config.clone(),
+                session,
+                target,
+                last_write_index,
+                last_seen_index,
+                value_cache,
+            },
+            0,
+        )
+    }
+
+    fn client_timer(timer: Timer) -> Option<ClientTimer> {
+        match timer {
+            Timer::NextOperation => Some(ClientTimer::Next),
+            Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
+            Timer::MembershipRetry | Timer::Resend | Timer::Raft(_) => None,
+        }
+    }
+
+    fn client_command(request: Request) -> ClientCommand<Self> {
+        match request {
+            Request::Get(key) => ClientCommand::Execute([Op::get(key)].into(), None),
+            Request::Put(key, Value::Tombstone) => {
+                let delete = Op { verb: OpKind::Delete, key, value: None, expected: None };
+                ClientCommand::Execute([delete].into(), None)
+            }
+            Request::Put(key, value) => ClientCommand::Execute([Op::put(key, value)].into(), None),
+            Request::Batch(ops, read_mode) => ClientCommand::Execute(ops, read_mode),
+            Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
+            Request::Leave | Request::Admin(_) | Request::Campaign | Request::Compact => {
+                ClientCommand::Other
+            }
+        }
+    }
+
+    fn generate_op(
+        &mut self,
+        (verb, key): (OpKind, Key),
+        workload: &Workload,
+        write_count: &mut u64,
+        rng: &mut Rng,
+    ) -> Op {
+        self.value_cache.generate_op((verb, key), workload, write_count, rng)
+    }
+
+    fn begin(
+        &mut self,
+        op: u32,
+        ops: &Rc<[Op]>,
+        mode: Option<ReadMode>,
+        _: &mut ProcessContext<'_>,
+    ) -> PendingRequest {
+        let is_read_only = ops.iter().all(|op| op.verb.is_read());
+        let read_mode = is_read_only.then(|| mode.unwrap_or(self.config.router.read_mode));
+        let min_index = match read_mode {
+            Some(ReadMode::Session) => self.last_write_index,
+            Some(ReadMode::Monotonic) => self.last_seen_index.max(self.last_write_index),
+            _ => Index(0),
+        };
+        // Clearing the target makes `send` pick a random replica.
+        if read_mode.is_some_and(|read_mode| !read_mode.needs_leader()) {
+            self.target = None;
+        }
+        let (session, batch) = (self.session, ops.clone());
+        let request = Rc::new(ClientRequest { op, session, ops: batch, read_mode, min_index });
+        PendingRequest { request, redirects: 0 }
+    }
+
+    fn send(&mut self, _: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
+        let replicas = &self.config.router.replicas;
+        if replicas.is_empty() {
+            return;
+        }
+        let to = *self
+            .target
+            .get_or_insert_with(|| replicas[ctx.rng.below(replicas.len() as u64) as usize]);
+        ctx.send(to, Message::ClientRequest(operation.route_state.request.clone()));
+    }
+
+    fn handle_message(
+        &mut self,
+        _: NodeId,
+        message: Message,
+        in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
+        _: &mut ProcessContext<'_>,
+    ) -> Option<(u32, ResponseAction<CommandResult>)> {
+        match message {
+            Message::ClientReply { op, outcomes, index } => {
+                in_flight.get(&op)?;
+                self.last_seen_index = self.last_seen_index.max(index);
+                Some((op, ResponseAction::Complete(outcomes)))
+            }
+            Message::NotLeader { op, leader } => {
+                let pending = &mut in_flight.get_mut(&op)?.route_state;
+                pending.redirects += 1;
+                let hint = leader.filter(|leader| Some(*leader) != self.target);
+                self.target = hint.or_else(|| self.next_replica());
+                let retry_now =
+                    hint.is_some() && !pending.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
+                Some((op, ResponseAction::Redirect((!retry_now).then_some(REDIRECT_BACKOFF))))
+            }
+            Message::Raft(_)
+            | Message::ClientRequest(_)
+            | Message::JoinRequest { .. }
+            | Message::LeaveRequest => None,
+        }
+    }
+
+    fn retry(&mut self, _: &mut InFlightOp<Self>, _: &mut ProcessContext<'_>) {
+        self.target = self.next_replica();
+    }
+
+    fn record_outcome(&mut self, op: &Op, outcome: &Outcome) {
+        if let Outcome::Written(item) = outcome {
+            self.last_write_index = self.last_write_index.max(Index(item.version.0));
+        }
+        self.value_cache.record_outcome(op, outcome);
+    }
+}

@@ -1,0 +1,129 @@
+//! Explains a stale read: the write it missed and the replica that served it.
+
+use super::ReplicaEvent;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_runtime::client::{self, OpKind, Outcome};
+use shardlab_runtime::lab::{ExplanationStep, Process, TraceEvent as AnyTraceEvent, TraceView};
+use shardlab_sim::{Event, NO_CAUSE, SimEventKind, Trace};
+use shardlab_storage::{Item, Key, Version};
+
+/// The steps that led to a stale read. Empty unless event `seq` completes one.
+#[must_use]
+pub fn explain(history: TraceView<'_>, seq: u32) -> Vec<ExplanationStep> {
+    try_explain(history, seq).unwrap_or_default()
+}
+
+fn try_explain(
+    TraceView { trace, nodes }: TraceView<'_>,
+    seq: u32,
+) -> Option<Vec<ExplanationStep>> {
+    let response = trace.get(seq)?;
+    let SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Completed { op, outcome })) =
+        &response.kind
+    else {
+        return None;
+    };
+    let (invocation, key) = find_invocation(trace, response.node, *op, seq)?;
+    let read_version = match outcome {
+        Outcome::Found(item) => item.version,
+        Outcome::Absent => Version(0),
+        _ => return None,
+    };
+    let cluster = nodes.get(response.node)?.cluster;
+    let in_cluster = |node: NodeId| nodes.get(node).is_some_and(|actor| actor.cluster == cluster);
+    let (ack, item) = latest_acked_write(trace, &key, invocation.seq, &in_cluster)?;
+    if item.version <= read_version {
+        return None;
+    }
+    let server = find_reply_send(trace, response)?;
+    let applies = |event: &&Event<Process>| match crate::entry_history::lab_event(event) {
+        Some(ReplicaEvent::Applied { items, .. }) => {
+            in_cluster(event.node)
+                && items.iter().any(|written| written.key == key && written.version >= item.version)
+        }
+        _ => false,
+    };
+    let first_apply = trace.since(0).find(applies);
+    let server_apply = trace.since(0).filter(applies).find(|event| event.node == server.node);
+    let mut steps = Vec::new();
+    let mut add = |event: &Event<Process>, text: String| {
+        steps.push(ExplanationStep { seq: event.seq, text });
+    };
+    if let Some(first_apply) = first_apply {
+        add(first_apply, format!("applies the write of {} = {}", key.text(), item.value.format()));
+    }
+    add(ack, format!("hears that {} = {} is written", key.text(), item.value.format()));
+    add(invocation, format!("asks for {}, after that", key.text()));
+    let description = match server_apply {
+        Some(server_apply) if server_apply.seq < server.seq => {
+            "answers, though it has applied the write"
+        }
+        _ => "answers from its own store, where the write is not applied",
+    };
+    add(server, String::from(description));
+    let value = match outcome {
+        Outcome::Found(item) => item.value.format(),
+        _ => String::from("nothing"),
+    };
+    add(response, format!("takes the old {value} for the truth"));
+    if let Some(server_apply) = server_apply.filter(|server_apply| server_apply.seq > server.seq) {
+        add(server_apply, String::from("applies the write only now"));
+    }
+    Some(steps)
+}
+
+/// The event that started a client's read, and the key.
+fn find_invocation(
+    trace: &Trace<Process>,
+    client: NodeId,
+    op: u32,
+    before: u32,
+) -> Option<(&Event<Process>, Key)> {
+    let events = trace.since(0).take_while(|event| event.seq < before);
+    let invocation =
+        events.filter(|event| event.node == client).filter_map(|event| match &event.kind {
+            SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Invoked(
+                invocation,
+            ))) if invocation.op == op && invocation.verb == OpKind::Get => {
+                Some((event, invocation.key.clone()))
+            }
+            _ => None,
+        });
+    invocation.last()
+}
+
+fn latest_acked_write<'t>(
+    trace: &'t Trace<Process>,
+    key: &Key,
+    before: u32,
+    in_cluster: &impl Fn(NodeId) -> bool,
+) -> Option<(&'t Event<Process>, &'t Item)> {
+    let events = trace.since(0).take_while(|event| event.seq < before);
+    let written = events.filter_map(|event| match &event.kind {
+        SimEventKind::Traced(AnyTraceEvent::Client(client::ClientEvent::Completed {
+            outcome: Outcome::Written(item),
+            ..
+        })) if item.key == *key && in_cluster(event.node) => Some((event, &**item)),
+        _ => None,
+    });
+    written.max_by_key(|(_, item)| item.version)
+}
+
+/// Follows the causal chain from a client's completion event back to the replica's send.
+fn find_reply_send<'t>(
+    trace: &'t Trace<Process>,
+    response: &Event<Process>,
+) -> Option<&'t Event<Process>> {
+    let mut next = response.cause;
+    while next != NO_CAUSE {
+        let event = trace.get(next)?;
+        if matches!(event.kind, SimEventKind::Sent { .. }) && event.node != response.node {
+            return Some(event);
+        }
+        next = event.cause;
+    }
+    None
+}

@@ -1,0 +1,229 @@
+//! Formats messages, timers, requests and trace events for display.
+
+use super::map::{MigrationPhase, TableEdit, TopologyTask};
+use super::message::{Message, Request, RingEvent, Timer};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
+use shardlab_base::number::pluralize;
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_runtime::client::display::format_rows;
+
+#[must_use]
+pub fn message(message: &Message, nodes: &NodeTable) -> String {
+    let kind = message.kind();
+    match message {
+        Message::Get { key, .. } => format!("{kind} {}", key.text()),
+        Message::Scan { from, count, .. } => format!("{kind} {} {count}", from.text()),
+        Message::ScanReply { rows, .. } => format_rows(rows),
+        Message::Put { item, .. } => {
+            format!("{kind} {} = {}", item.key.text(), item.value.format())
+        }
+        Message::Replicate { item, .. } => format!("{kind} {}", item.key.text()),
+        Message::Response { found, .. } => match found {
+            Some(item) => format!("{kind} {} = {}", item.key.text(), item.value.format()),
+            None => format!("{kind} null"),
+        },
+        Message::Rejected { plan, .. } => format!("{kind}, see plan {}", plan.epoch),
+        Message::ClusterMap(plan) => match &plan.task {
+            Some(task) => {
+                format!(
+                    "plan {}: {} ({})",
+                    plan.epoch,
+                    task_text(task, nodes),
+                    phase_text(plan.phase)
+                )
+            }
+            None => format!("plan {}", plan.epoch),
+        },
+        Message::Batch { batch, number, .. } => {
+            format!("batch {number}: {}", pluralize(batch.items.len(), "key"))
+        }
+        Message::BatchAck { number, .. } => format!("took batch {number}"),
+        Message::RequestTask(task) => format!("please: {}", task_text(task, nodes)),
+        Message::HeartbeatAck { epoch, .. } => format!("{kind}, plan {epoch}"),
+        Message::Heartbeat { epoch } => format!("{kind}, plan {epoch}"),
+        Message::Streamed { epoch } | Message::Drained { epoch } => format!("{kind} plan {epoch}"),
+        Message::Offer { keys, .. } => format!("holds {} of yours", pluralize(keys.len(), "key")),
+        Message::OfferReply { missing, .. } if missing.is_empty() => String::from("has them all"),
+        Message::OfferReply { missing, .. } => format!("lacks {} of them", missing.len()),
+        Message::ReplicateAck { .. } | Message::Hello(_) | Message::GetClusterMap => {
+            String::from(kind)
+        }
+    }
+}
+
+fn phase_text(phase: MigrationPhase) -> &'static str {
+    match phase {
+        MigrationPhase::Idle => "nothing moves",
+        MigrationPhase::Streaming => "streaming",
+        MigrationPhase::Draining => "in force, draining",
+        MigrationPhase::Settled => "settled",
+    }
+}
+
+#[must_use]
+pub fn task_text(task: &TopologyTask, nodes: &NodeTable) -> String {
+    match task {
+        TopologyTask::Join(node, _) => format!("{} joins", nodes.name(*node)),
+        TopologyTask::Leave(node) => format!("{} leaves", nodes.name(*node)),
+        TopologyTask::Weight(node, weight) => {
+            format!("{} weighs {}.{:02}", nodes.name(*node), weight / 100, weight % 100)
+        }
+        TopologyTask::Replace(node) => format!("{} is replaced", nodes.name(*node)),
+        TopologyTask::Repair => String::from("nodes catch up"),
+        TopologyTask::Edit(edit) => edit_text(edit, nodes),
+    }
+}
+
+fn edit_text(edit: &TableEdit, nodes: &NodeTable) -> String {
+    match edit {
+        TableEdit::Split(at) => format!("split at {at}"),
+        TableEdit::Merge(at) => format!("merge at {at}"),
+        TableEdit::Assign(key, node) => format!("move {key} to {}", nodes.name(*node)),
+    }
+}
+
+#[must_use]
+pub fn timer(timer: Timer) -> &'static str {
+    match timer {
+        Timer::Heartbeat => "ask who is there",
+        Timer::Hello => "say hello",
+        Timer::Retransmit => "send again what was not answered",
+        Timer::NextOp => "the next operation",
+        Timer::Timeout(_) => "no answer yet",
+    }
+}
+
+#[must_use]
+pub fn request(request: &Request) -> String {
+    match request {
+        Request::Get(key) => format!("get {}", key.text()),
+        Request::Scan(from, count) => format!("scan {} {count}", from.text()),
+        Request::Put(key, value) => format!("put {} {}", key.text(), value.format()),
+        Request::SetWorkload(Some(_)) => String::from("work"),
+        Request::SetWorkload(None) => String::from("stop working"),
+        Request::Change(TopologyTask::Leave(_)) => String::from("let it leave once it can"),
+        Request::Change(_) => String::from("see to it once it can be"),
+        Request::Leave => String::from("leave"),
+        Request::Weight(weight) => format!("weigh {}.{:02}", weight / 100, weight % 100),
+        Request::Edit(TableEdit::Split(at)) => format!("split at {at}"),
+        Request::Edit(TableEdit::Merge(at)) => format!("merge at {at}"),
+        Request::Edit(TableEdit::Assign(key, _)) => format!("move {key}"),
+    }
+}
+
+#[must_use]
+pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
+    let name = |node: NodeId| nodes.name(node);
+    let (lane, kind, text) = match event {
+        RingEvent::Stored(item) => {
+            (TimelineLane::Network, "stored", format!("holds {}", item.key.text()))
+        }
+        RingEvent::BatchStored(batch) => {
+            let from = name(batch.from);
+            (
+                TimelineLane::Network,
+                "took",
+                format!("took {} from {from}", pluralize(batch.items.len(), "key")),
+            )
+        }
+        RingEvent::Streaming { to, keys, bytes } => (
+            TimelineLane::Protocol,
+            "streaming",
+            format!("streams {} ({} kB) to {}", pluralize(*keys, "key"), bytes / 1_000, name(*to)),
+        ),
+        RingEvent::Dropped(keys) => (
+            TimelineLane::Network,
+            "dropped",
+            format!("let go of {}: others own them", pluralize(keys.len(), "key")),
+        ),
+        RingEvent::TaskStarted(task) => {
+            (TimelineLane::Protocol, "began", format!("begins: {}", task_text(task, nodes)))
+        }
+        RingEvent::TaskBlocked { task, blockers } => {
+            let names: Vec<String> = blockers.iter().map(|node| name(*node)).collect();
+            let (task, names) = (task_text(task, nodes), names.join(", "));
+            let blockers = if names.is_empty() { names } else { format!(" for {names}") };
+            (TimelineLane::Protocol, "waits", format!("waits{blockers}: {task}"))
+        }
+        RingEvent::TaskCompleted(task) => {
+            let text = match task {
+                TopologyTask::Join(node, _) => format!("{} has joined", name(*node)),
+                TopologyTask::Leave(node) => format!("{} has left", name(*node)),
+                TopologyTask::Weight(node, _) => format!("{} has its new weight", name(*node)),
+                TopologyTask::Replace(node) => format!("the copies of {} are rebuilt", name(*node)),
+                TopologyTask::Repair => String::from("nodes that were away have caught up"),
+                TopologyTask::Edit(edit) => format!("done: {}", edit_text(edit, nodes)),
+            };
+            (TimelineLane::Protocol, "done", text)
+        }
+        RingEvent::Suspected(node) => (
+            TimelineLane::Protocol,
+            "suspected",
+            format!("{} is suspected: it does not answer", name(*node)),
+        ),
+        RingEvent::Recovered(node) => {
+            (TimelineLane::Protocol, "back", format!("{} answers again", name(*node)))
+        }
+    };
+    EventDescription::new(lane, kind, text)
+}
+
+/// The `when` trigger that an event fires, and the node that it concerns.
+#[must_use]
+pub fn trigger(event: &RingEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+    Some(match event {
+        RingEvent::TaskCompleted(task) => match task {
+            TopologyTask::Join(node, _) => ("joined", *node),
+            TopologyTask::Leave(node) => ("left", *node),
+            TopologyTask::Weight(node, _) => ("weighted", *node),
+            TopologyTask::Replace(node) => ("replaced", *node),
+            TopologyTask::Repair => ("repaired", node),
+            TopologyTask::Edit(_) => ("edited", node),
+        },
+        RingEvent::TaskStarted(TopologyTask::Join(node, _)) => ("joining", *node),
+        RingEvent::TaskStarted(TopologyTask::Leave(node)) => ("leaving", *node),
+        RingEvent::Streaming { .. } => ("streaming", node),
+        RingEvent::Suspected(node) => ("suspected", *node),
+        RingEvent::Recovered(node) => ("back", *node),
+        RingEvent::TaskBlocked { task, .. } => match &**task {
+            TopologyTask::Join(node, _)
+            | TopologyTask::Leave(node)
+            | TopologyTask::Weight(node, _) => ("waits", *node),
+            TopologyTask::Replace(node) => ("waits", *node),
+            TopologyTask::Repair | TopologyTask::Edit(_) => ("waits", node),
+        },
+        RingEvent::TaskStarted(
+            TopologyTask::Weight(..)
+            | TopologyTask::Replace(_)
+            | TopologyTask::Repair
+            | TopologyTask::Edit(_),
+        )
+        | RingEvent::Stored(_)
+        | RingEvent::BatchStored(_)
+        | RingEvent::Dropped(_) => return None,
+    })
+}
+
+#[must_use]
+pub fn marker(event: &RingEvent) -> TimelineMarker {
+    match event {
+        RingEvent::TaskCompleted(_)
+        | RingEvent::TaskStarted(TopologyTask::Join(..) | TopologyTask::Leave(_))
+        | RingEvent::Suspected(_)
+        | RingEvent::Recovered(_)
+        | RingEvent::TaskBlocked { .. } => TimelineMarker::Plain,
+        RingEvent::TaskStarted(
+            TopologyTask::Weight(..)
+            | TopologyTask::Replace(_)
+            | TopologyTask::Repair
+            | TopologyTask::Edit(_),
+        )
+        | RingEvent::Streaming { .. }
+        | RingEvent::Stored(_)
+        | RingEvent::BatchStored(_)
+        | RingEvent::Dropped(_) => TimelineMarker::Hidden,
+    }
+}

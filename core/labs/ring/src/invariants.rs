@@ -1,0 +1,31 @@
+//! The ring lab has only the shared invariants.
+
+use super::{Process, RingEvent};
+use shardlab_runtime::lab::Monitor;
+pub use shardlab_runtime::lab::NoInvariant;
+use shardlab_runtime::lab::{ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::metric::CommonMetrics;
+use shardlab_sim::Fault;
+
+/// Resynchronizes the key ledger from disk after faults whose losses the trace does not show.
+#[derive(Clone, Debug, Default)]
+pub struct DiskFaultMonitor;
+
+impl Monitor<Process> for DiskFaultMonitor {
+    fn observe(
+        &mut self,
+        meta: EventMeta,
+        observation: Observation<'_, RingEvent>,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> MonitorResult {
+        let Observation::Fault(Fault::Unsynced { .. } | Fault::Torn { .. } | Fault::Corrupted) =
+            observation
+        else {
+            return MonitorResult::default();
+        };
+        let Some(durable) = cluster.durable(meta.node) else { return MonitorResult::default() };
+        common.ledger.resync(meta.node, durable.disk.items.iter(), meta.at);
+        MonitorResult { metrics_changed: true, ..MonitorResult::default() }
+    }
+}

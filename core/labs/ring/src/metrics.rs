@@ -1,0 +1,109 @@
+//! Per-cluster metrics derived from trace events.
+
+use super::map::TopologyTask;
+use super::message::RingEvent;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use shardlab_base::number::Number;
+use shardlab_base::{NodeId, Time};
+use shardlab_runtime::lab::MetricsCollector;
+use shardlab_runtime::metric::CommonMetrics;
+
+#[derive(Clone, Debug, Default)]
+pub struct RingMetrics {
+    pub joins: u64,
+    pub leaves: u64,
+    /// Splits, merges and moves of the table.
+    pub edits: u64,
+    /// Keys streamed, by source and destination.
+    pub streamed: Rc<BTreeMap<(NodeId, NodeId), u32>>,
+    task: Option<TopologyTask>,
+}
+
+impl MetricsCollector for RingMetrics {
+    type Event = RingEvent;
+
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        event: &RingEvent,
+        common: &mut CommonMetrics,
+    ) {
+        match event {
+            RingEvent::Stored(item) => {
+                common.ledger.record_replica(node, item, at);
+            }
+            RingEvent::BatchStored(batch) => {
+                let is_migration = self.task != Some(TopologyTask::Repair);
+                for item in &batch.items {
+                    common.ledger.record_transfer(batch.from, node, item, is_migration, at);
+                }
+                *Rc::make_mut(&mut self.streamed).entry((batch.from, node)).or_default() +=
+                    batch.items.len() as u32;
+                common.series.bucket_mut(at).moved_bytes += batch.bytes();
+            }
+            RingEvent::Dropped(keys) => {
+                for key in keys.iter() {
+                    common.ledger.drop_key(node, key, at);
+                }
+            }
+            RingEvent::TaskStarted(task) => {
+                if let TopologyTask::Join(node, _) = task {
+                    common.membership.insert(*node, false);
+                }
+                if *task != TopologyTask::Repair {
+                    common.ledger.begin_rebalance();
+                }
+                self.task = Some(task.clone());
+            }
+            RingEvent::TaskCompleted(task) => {
+                common.last_rebalance_seq = Some(seq);
+                match task {
+                    TopologyTask::Join(node, _) => {
+                        self.joins += 1;
+                        common.membership.insert(*node, true);
+                    }
+                    TopologyTask::Leave(node) => {
+                        self.leaves += 1;
+                        common.membership.insert(*node, false);
+                    }
+                    TopologyTask::Replace(node) => {
+                        common.membership.insert(*node, false);
+                    }
+                    TopologyTask::Edit(_) => self.edits += 1,
+                    TopologyTask::Weight(..) | TopologyTask::Repair => {}
+                }
+            }
+            RingEvent::Streaming { .. }
+            | RingEvent::TaskBlocked { .. }
+            | RingEvent::Suspected(_)
+            | RingEvent::Recovered(_) => {}
+        }
+    }
+
+    fn evidence(&self, name: &str, common: &CommonMetrics) -> Option<u32> {
+        match name {
+            "lost" => common.first_lost_seq,
+            "unavailable" | "unavailable-time" => common.first_unavailable_seq,
+            "moved" | "moved-keys" | "moved-bytes" | "copied" | "joins" | "leaves" | "edits"
+            | "balance" | "spread" => common.last_rebalance_seq,
+            _ => None,
+        }
+    }
+
+    fn aggregate<'m>(
+        name: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        _: Time,
+    ) -> Option<Number> {
+        let sum = |f: fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
+        Some(match name {
+            "joins" => Number::count(sum(|m| m.joins)),
+            "leaves" => Number::count(sum(|m| m.leaves)),
+            "edits" => Number::count(sum(|m| m.edits)),
+            _ => return None,
+        })
+    }
+}

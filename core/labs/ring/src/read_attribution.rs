@@ -1,0 +1,34 @@
+//! Attributes messages to the client reads that caused them.
+
+use super::{Message, Process, RingEvent};
+use shardlab_runtime::lab::{MessageRole, ReadAttribution};
+
+impl ReadAttribution<RingEvent> for Process {
+    fn message_role(message: &Message) -> MessageRole {
+        match message {
+            Message::Get { op, .. } | Message::Scan { op, .. } => {
+                MessageRole::Request { op: *op, is_read: true, propagates: false }
+            }
+            Message::Put { op, .. } => {
+                MessageRole::Request { op: *op, is_read: false, propagates: false }
+            }
+            Message::Response { op, .. }
+            | Message::ScanReply { op, .. }
+            | Message::Rejected { op, .. } => MessageRole::Response(*op),
+            Message::Replicate { .. }
+            | Message::ReplicateAck { .. }
+            | Message::Batch { .. }
+            | Message::BatchAck { .. }
+            | Message::Hello(_)
+            | Message::RequestTask(_)
+            | Message::Heartbeat { .. }
+            | Message::HeartbeatAck { .. }
+            | Message::ClusterMap(_)
+            | Message::GetClusterMap
+            | Message::Streamed { .. }
+            | Message::Drained { .. }
+            | Message::Offer { .. }
+            | Message::OfferReply { .. } => MessageRole::Other,
+        }
+    }
+}

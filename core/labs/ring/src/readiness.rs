@@ -1,0 +1,152 @@
+//! Decides when the map may change: a key never moves while its only up-to-date copies are
+//! unreachable.
+//!
+//! All serving owners acknowledge each write, so any of them is up to date. If none serves, only
+//! the last one to serve is. The controller does not know the keys, so it assumes that any set of
+//! members as large as the replication factor may own one.
+//!
+//! Invariant: a blocked change names its blockers. A replaced member is declared lost and blocks
+//! nothing.
+
+use super::map::{Member, OwnershipMap, RingMemberStatus};
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct RecoveryPlan {
+    /// Returning members that can catch up now.
+    pub(super) ready: Vec<NodeId>,
+    /// Returning members that must wait for `blockers`.
+    pub(super) waiting: Vec<NodeId>,
+    /// Suspected members that may hold the only copy of a write.
+    pub(super) blockers: Vec<NodeId>,
+}
+
+#[must_use]
+pub(super) fn plan_recovery(map: &OwnershipMap, lost: &[NodeId]) -> RecoveryPlan {
+    let copies = map.effective_replicas();
+    let not_serving =
+        || map.members().iter().filter(|member| member.status != RingMemberStatus::Serving);
+    // A suspected member that may be the last owner of some key to have served.
+    let may_have_served_last = |down: &&Member| {
+        let no_fresher_count =
+            not_serving().filter(|other| other.synced_until <= down.synced_until).count();
+        down.status == RingMemberStatus::Suspected
+            && down.synced_until > 0
+            && !lost.contains(&down.node)
+            && copies > 1
+            && no_fresher_count >= copies
+    };
+    let mut recovery = RecoveryPlan::default();
+    for member in not_serving().filter(|member| member.status == RingMemberStatus::CatchingUp) {
+        let mut blockers = not_serving()
+            .filter(may_have_served_last)
+            .filter(|down| down.synced_until > member.synced_until)
+            .peekable();
+        if blockers.peek().is_none() {
+            recovery.ready.push(member.node);
+        } else {
+            recovery.waiting.push(member.node);
+            let new: Vec<NodeId> = blockers
+                .map(|down| down.node)
+                .filter(|node| !recovery.blockers.contains(node))
+                .collect();
+            recovery.blockers.extend(new);
+        }
+    }
+    recovery
+}
+
+/// The nodes that block a change from `map` to `next`, excluding `lost` ones. Empty if every key
+/// has a serving owner in both maps.
+#[must_use]
+pub(super) fn blocking_nodes(
+    map: &OwnershipMap,
+    next: &OwnershipMap,
+    lost: &[NodeId],
+) -> Vec<NodeId> {
+    let not_serving = |map: &OwnershipMap| -> Vec<NodeId> {
+        let members = map.members().iter();
+        let not_serving = members.filter(|member| member.status != RingMemberStatus::Serving);
+        not_serving.map(|member| member.node).collect()
+    };
+    let before = not_serving(map);
+    let down: Vec<NodeId> = before.iter().copied().filter(|node| !lost.contains(node)).collect();
+    let after = not_serving(next).iter().filter(|node| !lost.contains(node)).count();
+    // Lost nodes count in `before`: their keys may survive only on a node that is down.
+    let enough = before.len() < map.effective_replicas() && after < next.effective_replicas();
+    if down.is_empty() || enough { Vec::new() } else { down }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use RingMemberStatus::{CatchingUp, Serving, Suspected};
+    use alloc::format;
+    use alloc::rc::Rc;
+    use alloc::vec;
+    use shardlab_placement::Strategy;
+    use shardlab_placement::failure_domain::FailureDomain;
+
+    /// Builds n1, n2, ... from pairs of status and `synced_until`.
+    fn map(copies: usize, members: &[(RingMemberStatus, u64)]) -> OwnershipMap {
+        let member = |(number, (status, synced_until)): (u32, &(RingMemberStatus, u64))| {
+            let name = format!("n{number}").as_str().into();
+            let founding = Member::founding(NodeId(number), name, 100, FailureDomain::default());
+            Member { status: *status, synced_until: *synced_until, ..founding }
+        };
+        let members = (1..).zip(members).map(member).collect();
+        OwnershipMap::new(&Rc::new(Strategy::ring(16)), copies, members)
+    }
+
+    fn nodes(numbers: &[u32]) -> Vec<NodeId> {
+        numbers.iter().map(|number| NodeId(*number)).collect()
+    }
+
+    #[test]
+    fn any_outage_blocks_change_with_one_replica() {
+        let all = map(1, &[(Serving, 0), (Serving, 0), (Serving, 0)]);
+        assert_eq!(blocking_nodes(&all, &all.without_member(NodeId(3)), &[]), []);
+        let down = map(1, &[(Suspected, 5), (Serving, 0), (Serving, 0)]);
+        assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(3)), &[]), nodes(&[1]));
+        // A suspected node cannot leave, but it can be declared lost.
+        assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(1)), &[]), nodes(&[1]));
+        assert_eq!(blocking_nodes(&down, &down.without_member(NodeId(1)), &nodes(&[1])), []);
+    }
+
+    #[test]
+    fn two_replicas_tolerate_one_outage() {
+        let one = map(2, &[(Suspected, 5), (Serving, 0), (Serving, 0), (Serving, 0)]);
+        assert_eq!(blocking_nodes(&one, &one.without_member(NodeId(4)), &[]), []);
+        let two = map(2, &[(Suspected, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
+        assert_eq!(blocking_nodes(&two, &two.without_member(NodeId(4)), &[]), nodes(&[1, 2]));
+        // Keys of the lost n1 may survive on n2, which blocks unless it is also lost.
+        assert_eq!(blocking_nodes(&two, &two.without_member(NodeId(1)), &nodes(&[1])), nodes(&[2]));
+        let none = two.without_member(NodeId(1)).without_member(NodeId(2));
+        assert_eq!(blocking_nodes(&two, &none, &nodes(&[1, 2])), []);
+    }
+
+    #[test]
+    fn target_map_needs_serving_owner() {
+        let two = map(2, &[(Suspected, 5), (Serving, 0)]);
+        assert_eq!(blocking_nodes(&two, &two.without_member(NodeId(2)), &[]), nodes(&[1]));
+    }
+
+    #[test]
+    fn last_serving_member_recovers_first() {
+        // n1 was suspected first, so it lacks the writes that n2 accepted alone.
+        let first = map(2, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
+        let expected = RecoveryPlan { ready: vec![], waiting: nodes(&[1]), blockers: nodes(&[2]) };
+        assert_eq!(plan_recovery(&first, &[]), expected);
+        let last = map(2, &[(Suspected, 5), (CatchingUp, 7), (Serving, 0)]);
+        assert_eq!(plan_recovery(&last, &[]).ready, nodes(&[2]));
+        let both = map(2, &[(CatchingUp, 5), (CatchingUp, 7), (Serving, 0)]);
+        assert_eq!(plan_recovery(&both, &[]).ready, nodes(&[1, 2]));
+        // A node declared lost blocks nothing.
+        assert_eq!(plan_recovery(&first, &nodes(&[2])).ready, nodes(&[1]));
+        let alone = map(1, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0)]);
+        assert_eq!(plan_recovery(&alone, &[]).ready, nodes(&[1]));
+        let three = map(3, &[(CatchingUp, 5), (Suspected, 7), (Serving, 0), (Serving, 0)]);
+        assert_eq!(plan_recovery(&three, &[]).ready, nodes(&[1]));
+    }
+}

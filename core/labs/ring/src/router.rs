@@ -1,0 +1,231 @@
+//! Client-side routing by a cached cluster map.
+
+use super::machine::{Process, ProcessContext};
+use super::map::{ClusterMap, SharedClusterMap};
+use super::message::{Message, OpKind, Outcome, Request, RingEvent, Timer, UNASSIGNED_VERSION};
+use super::scan::scan_targets;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use shardlab_base::{Duration, NodeId};
+use shardlab_runtime::client::{
+    self, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ScanCursor,
+};
+use shardlab_storage::{Item, Value};
+
+pub type ClientConfig = client::Config<RingRouterConfig>;
+
+#[derive(Clone, Debug)]
+pub struct RingRouterConfig {
+    pub controller: NodeId,
+    /// The initial cluster map.
+    pub plan: SharedClusterMap,
+}
+
+#[derive(Clone, Debug)]
+pub struct RingRouter {
+    config: Rc<ClientConfig>,
+    plan: SharedClusterMap,
+}
+
+/// Per-operation state that persists across retries.
+#[derive(Clone, Debug)]
+pub struct RingRouteState {
+    item: Option<Rc<Item>>,
+    attempts: u32,
+    /// Target and epoch of the last attempt.
+    last_sent: (NodeId, u32),
+    /// Rejections under that epoch.
+    rejections: usize,
+    scan: Option<Box<ScanCursor>>,
+}
+
+/// Retry delay once every owner has rejected a request.
+const REJECTION_BACKOFF: Duration = Duration::millis(20);
+
+impl RingRouter {
+    #[must_use]
+    pub fn plan(&self) -> &ClusterMap {
+        &self.plan
+    }
+
+    fn adopt(&mut self, plan: SharedClusterMap) {
+        if plan.epoch > self.plan.epoch {
+            self.plan = plan;
+        }
+    }
+
+    /// Returns `Some(None)` to retry immediately (newer map or untried owner), `Some(Some(delay))`
+    /// to back off, or `None` for a duplicate or outdated rejection, where a retry would multiply
+    /// requests.
+    fn on_rejected(
+        &self,
+        from: NodeId,
+        operation: &mut InFlightOp<Self>,
+    ) -> Option<Option<Duration>> {
+        let owner_count = self.plan.map.serving_owners(&operation.op()?.key).as_slice().len();
+        let route = &mut operation.route_state;
+        if route.scan.is_some() {
+            return Some(
+                (self.plan.epoch == route.last_sent.1)
+                    .then(|| self.config.timeout.min(REJECTION_BACKOFF)),
+            );
+        }
+        if route.last_sent.0 != from {
+            return None;
+        }
+        route.attempts += 1;
+        let is_newer_epoch = self.plan.epoch > route.last_sent.1;
+        route.rejections = if is_newer_epoch { 0 } else { route.rejections + 1 };
+        route.last_sent.0 = NodeId::WORLD;
+        let retry_now = is_newer_epoch || route.rejections < owner_count;
+        Some((!retry_now).then(|| self.config.timeout.min(REJECTION_BACKOFF)))
+    }
+}
+
+impl From<ClientTimer> for Timer {
+    fn from(timer: ClientTimer) -> Self {
+        match timer {
+            ClientTimer::Next => Self::NextOp,
+            ClientTimer::Timeout(op) => Self::Timeout(op),
+        }
+    }
+}
+
+impl Router for RingRouter {
+    type Process = Process;
+    type Event = RingEvent;
+    type Config = RingRouterConfig;
+    type Ops = [Op; 1];
+    type Outcomes = [Outcome; 1];
+    type Mode = ();
+    type RouteState = RingRouteState;
+
+    const MAX_IN_FLIGHT: usize = 256;
+    const MAX_QUEUED: usize = 0;
+
+    fn boot(config: &Rc<ClientConfig>, _: &mut ProcessContext<'_>) -> (Self, u32) {
+        (Self { config: config.clone(), plan: config.router.plan.clone() }, 0)
+    }
+
+    fn client_timer(timer: Timer) -> Option<ClientTimer> {
+        match timer {
+            Timer::NextOp => Some(ClientTimer::Next),
+            Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
+            Timer::Heartbeat | Timer::Hello | Timer::Retransmit => None,
+        }
+    }
+
+    fn client_command(request: Request) -> ClientCommand<Self> {
+        match request {
+            Request::Get(key) => ClientCommand::Execute([Op::get(key)], None),
+            Request::Scan(from, count) => ClientCommand::Execute([Op::scan(from, count)], None),
+            Request::Put(key, value) => ClientCommand::Execute([Op::put(key, value)], None),
+            Request::SetWorkload(work) => ClientCommand::SetWorkload(work),
+            Request::Leave | Request::Weight(_) | Request::Edit(_) | Request::Change(_) => {
+                ClientCommand::Other
+            }
+        }
+    }
+
+    fn begin(
+        &mut self,
+        _: u32,
+        [op]: &[Op; 1],
+        _: Option<()>,
+        _: &mut ProcessContext<'_>,
+    ) -> RingRouteState {
+        let item = |value: &Value| {
+            Rc::new(Item { key: op.key.clone(), version: UNASSIGNED_VERSION, value: value.clone() })
+        };
+        let item = op.value.as_ref().map(item);
+        RingRouteState {
+            item,
+            attempts: 0,
+            last_sent: (NodeId::WORLD, 0),
+            rejections: 0,
+            scan: ScanCursor::for_op(op),
+        }
+    }
+
+    /// Tries the serving owners in rotation, starting with the primary.
+    fn send(&mut self, op: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
+        let ([Op { key, .. }], route) = (&operation.ops, &mut operation.route_state);
+        if let Some(scan) = &mut route.scan {
+            let epoch = self.plan.epoch;
+            if core::mem::replace(&mut route.last_sent.1, epoch) != epoch {
+                scan.reset_round();
+            }
+            for to in scan_targets(&self.plan.map, &scan.from)
+                .into_iter()
+                .filter(|to| !scan.has_responded(to.0))
+            {
+                let (from, count) = (Box::new(scan.from.clone()), scan.remaining);
+                ctx.send(to, Message::Scan { op, epoch, from, count });
+            }
+            return;
+        }
+        let serving = self.plan.map.serving_owners(key);
+        let owners = serving.as_slice();
+        if owners.is_empty() {
+            ctx.send(self.config.router.controller, Message::GetClusterMap);
+            return;
+        }
+        let to = owners[route.attempts as usize % owners.len()];
+        let message = match &route.item {
+            None => Message::Get { op, key: key.clone() },
+            Some(item) => Message::Put { op, item: item.clone() },
+        };
+        ctx.send(to, message);
+        route.last_sent = (to, self.plan.epoch);
+    }
+
+    fn handle_message(
+        &mut self,
+        from: NodeId,
+        message: Message,
+        in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
+        _: &mut ProcessContext<'_>,
+    ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
+        match message {
+            Message::Response { op, found } => {
+                let outcome = match (in_flight.get(&op)?.op()?.verb, found) {
+                    (OpKind::Get, Some(item)) if item.value == Value::Tombstone => Outcome::Absent,
+                    (OpKind::Get, Some(item)) => Outcome::Found(item),
+                    (OpKind::Get, None) => Outcome::Absent,
+                    (_, Some(item)) => Outcome::Written(item),
+                    (_, None) => return None,
+                };
+                Some((op, ResponseAction::Complete([outcome])))
+            }
+            Message::ScanReply { op, epoch, rows } => {
+                let route = &mut in_flight.get_mut(&op)?.route_state;
+                let scan = route.scan.as_mut().filter(|_| epoch == route.last_sent.1)?;
+                if epoch != self.plan.epoch {
+                    return Some((op, ResponseAction::Redirect(None)));
+                }
+                scan.add_response(&rows)?;
+                let complete = scan_targets(&self.plan.map, &scan.from)
+                    .iter()
+                    .all(|node| scan.has_responded(node.0));
+                complete.then(|| (op, scan.finish_round(&rows)))
+            }
+            Message::Rejected { op, plan } => {
+                self.adopt(plan);
+                let backoff = self.on_rejected(from, in_flight.get_mut(&op)?)?;
+                Some((op, ResponseAction::Redirect(backoff)))
+            }
+            Message::ClusterMap(plan) => {
+                self.adopt(plan);
+                None
+            }
+            _ => None,
+        }
+    }
+
+    fn retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
+        operation.route_state.attempts += 1;
+        operation.route_state.rejections = 0;
+        ctx.send(self.config.router.controller, Message::GetClusterMap);
+    }
+}

@@ -1,0 +1,230 @@
+//! Drops keys that moved away, and reconciles with the other owners after an outage.
+//!
+//! The node sends each owner an `Offer` of keys and versions, transfers those that the `OfferReply`
+//! lists as missing, and offers again until none are.
+//!
+//! Invariant: a key is dropped only after every owner, serving or not, confirms that at least this
+//! version is durable. The map alone is not enough: this node may have been down during the
+//! migration, and the owners may have copied a staler replica.
+
+use super::migration::BATCH_BYTES;
+use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
+use crate::bugs::Bug;
+use crate::machine::ProcessContext;
+use crate::map::MigrationPhase;
+use crate::message::{Batch, Message, Timer};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_storage::{Key, Version};
+
+const MAX_OFFER_KEYS: usize = 256;
+
+const MAX_IN_FLIGHT_OFFERS: usize = 4;
+
+/// Caps the exponential backoff.
+const MAX_OFFER_TIMEOUT: Duration = Duration::seconds(8);
+
+type KeyVersions = Vec<(Key, Version)>;
+
+/// A batch of keys with the same owners.
+#[derive(Clone, Debug)]
+struct Offer {
+    keys: Rc<KeyVersions>,
+    /// Owners that have not yet confirmed every key.
+    waiting: Vec<NodeId>,
+    sent_at: Time,
+    timeout: Duration,
+}
+
+/// Cleanup progress, valid for the current epoch only.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CleanupState {
+    /// Unsent offers and their recipients.
+    queue: VecDeque<(Vec<NodeId>, KeyVersions)>,
+    in_flight: BTreeMap<u32, Offer>,
+    /// Some keys were skipped because one of their owners is not serving.
+    incomplete: bool,
+}
+
+impl CleanupState {
+    pub(super) fn clear(&mut self) {
+        *self = Self::default();
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.in_flight.is_empty()
+    }
+}
+
+impl Storage {
+    /// Queues offers for keys to drop or reconcile. Keys with a non-serving owner wait for a later
+    /// epoch.
+    pub(super) fn start_cleanup(&mut self, ctx: &mut ProcessContext<'_>) {
+        self.cleanup.clear();
+        if !matches!(self.plan.phase, MigrationPhase::Idle | MigrationPhase::Settled) {
+            return;
+        }
+        let (me, map) = (ctx.id, &self.plan.map);
+        // Other owners may lack what this node wrote while it was suspected or they were declared
+        // lost.
+        let since = self.reconcile_from.filter(|_| self.serves(me)).map(Version::at);
+        let mut by_owners: BTreeMap<Vec<NodeId>, KeyVersions> = BTreeMap::new();
+        for item in self.items.iter() {
+            let owners = map.owners(&item.key);
+            let all_serving = || owners.as_slice().iter().all(|node| map.serves(*node));
+            let needs_offer =
+                !owners.contains(me) || since.is_some_and(|since| item.version >= since);
+            let mut others = owners.as_slice().to_vec();
+            others.retain(|node| *node != me);
+            if !needs_offer || others.is_empty() {
+                continue;
+            }
+            if all_serving() {
+                by_owners.entry(others).or_default().push((item.key.clone(), item.version));
+            } else {
+                self.cleanup.incomplete = true;
+            }
+        }
+        for (owners, keys) in by_owners {
+            for chunk in keys.chunks(MAX_OFFER_KEYS) {
+                self.cleanup.queue.push_back((owners.clone(), chunk.to_vec()));
+            }
+        }
+        self.send_offers(ctx);
+    }
+
+    fn send_offers(&mut self, ctx: &mut ProcessContext<'_>) {
+        let epoch = self.plan.epoch;
+        while self.cleanup.in_flight.len() < MAX_IN_FLIGHT_OFFERS {
+            let Some((owners, keys)) = self.cleanup.queue.pop_front() else {
+                let complete = self.cleanup.is_empty() && !self.cleanup.incomplete;
+                if complete && self.serves(ctx.id) {
+                    self.reconcile_from = None;
+                }
+                return;
+            };
+            self.token = self.token.wrapping_add(1);
+            let (number, keys) = (self.token, Rc::new(keys));
+            for &owner in &owners {
+                ctx.send(owner, Message::Offer { number, epoch, keys: keys.clone() });
+            }
+            let offer = Offer { keys, waiting: owners, sent_at: ctx.now, timeout: BATCH_TIMEOUT };
+            self.cleanup.in_flight.insert(number, offer);
+            ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
+        }
+    }
+
+    pub(super) fn retransmit_offers(&mut self, ctx: &mut ProcessContext<'_>) {
+        let epoch = self.plan.epoch;
+        for (number, offer) in self.cleanup.in_flight.iter_mut() {
+            if ctx.now.since(offer.sent_at) >= offer.timeout {
+                offer.sent_at = ctx.now;
+                offer.timeout = (offer.timeout + offer.timeout).min(MAX_OFFER_TIMEOUT);
+                for &owner in &offer.waiting {
+                    let (number, keys) = (*number, offer.keys.clone());
+                    ctx.send(owner, Message::Offer { number, epoch, keys });
+                }
+            }
+        }
+    }
+
+    /// Replies with the offered keys that are absent or older here.
+    pub(super) fn on_offer(
+        &mut self,
+        from: NodeId,
+        number: u32,
+        epoch: u32,
+        keys: &[(Key, Version)],
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if epoch < self.plan.epoch {
+            ctx.send(from, Message::Rejected { op: number, plan: self.plan.clone() });
+            return;
+        }
+        if epoch > self.plan.epoch {
+            // The sender's map has not arrived yet; it will retry.
+            return;
+        }
+        let ignore_versions = self.config.bugs.contains(&Bug::NoForward);
+        let lacks = |key: &Key, version: Version| {
+            let existing = self.items.get(key);
+            existing.is_none_or(|existing| existing.version < version && !ignore_versions)
+        };
+        let missing: Rc<[u32]> =
+            (0..).zip(keys).filter(|(_, (k, v))| lacks(k, *v)).map(|(index, _)| index).collect();
+        if keys.iter().any(|(key, _)| self.unsynced.contains(key.position())) {
+            ctx.fence();
+        }
+        ctx.send(from, Message::OfferReply { number, missing });
+    }
+
+    /// Sends the missing items, or records the owner's confirmation.
+    pub(super) fn on_offer_reply(
+        &mut self,
+        from: NodeId,
+        number: u32,
+        missing: &[u32],
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(offer) = self.cleanup.in_flight.get_mut(&number) else { return };
+        if !offer.waiting.contains(&from) {
+            return;
+        }
+        if missing.is_empty() {
+            offer.waiting.retain(|owner| *owner != from);
+            if offer.waiting.is_empty() {
+                self.complete_offer(number, ctx);
+            }
+            return;
+        }
+        let (mut items, mut bytes) = (Vec::new(), 0);
+        for index in missing {
+            let Some((key, _)) = offer.keys.get(*index as usize) else { continue };
+            let Some(item) = self.items.get(key) else { continue };
+            if bytes < BATCH_BYTES {
+                bytes += item.bytes();
+                items.push(item.clone());
+            }
+        }
+        if items.is_empty() {
+            // The keys are already gone locally.
+            self.cleanup.in_flight.remove(&number);
+            return;
+        }
+        let (epoch, batch) = (self.plan.epoch, Rc::new(Batch::new(ctx.id, items)));
+        ctx.send(from, Message::Batch { number, epoch, batch });
+    }
+
+    /// Repeats the offer once the owner has stored the missing items.
+    pub(super) fn on_offer_batch_ack(
+        &mut self,
+        from: NodeId,
+        number: u32,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let epoch = self.plan.epoch;
+        if let Some(offer) = self.cleanup.in_flight.get(&number)
+            && offer.waiting.contains(&from)
+        {
+            ctx.send(from, Message::Offer { number, epoch, keys: offer.keys.clone() });
+        }
+    }
+
+    /// Drops the confirmed keys, unless this node owns them or has since stored a newer version.
+    fn complete_offer(&mut self, number: u32, ctx: &mut ProcessContext<'_>) {
+        let Some(offer) = self.cleanup.in_flight.remove(&number) else { return };
+        let can_drop = |(key, version): &&(Key, Version)| {
+            let existing = self.items.get(key);
+            let not_owner = !self.plan.map.owners(key).contains(ctx.id);
+            not_owner && existing.is_some_and(|existing| existing.version <= *version)
+        };
+        let dropped: Vec<Key> =
+            offer.keys.iter().filter(can_drop).map(|(key, _)| key.clone()).collect();
+        self.send_offers(ctx);
+        if !dropped.is_empty() {
+            self.drop_keys(dropped, ctx);
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! Tracks keys with pending disk writes.
+//!
+//! Memory is updated before the disk, so reads and acknowledgements of these keys must wait behind
+//! a fence.
+
+use super::Storage;
+use crate::machine::ProcessContext;
+use crate::message::Write;
+use alloc::collections::{BTreeMap, VecDeque};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct UnsyncedWrites {
+    last_seq: u32,
+    /// Sequence number of the latest pending write to each ring position.
+    last: BTreeMap<u64, u32>,
+    /// Sequence numbers and positions, in completion order.
+    queue: VecDeque<(u32, u64)>,
+}
+
+impl UnsyncedWrites {
+    pub(super) fn mark_durable(&mut self, durable_seq: u32) {
+        while let Some((seq, position)) = self.queue.front().copied() {
+            if seq > durable_seq {
+                return;
+            }
+            self.queue.pop_front();
+            if self.last.get(&position) == Some(&seq) {
+                self.last.remove(&position);
+            }
+        }
+    }
+
+    pub(super) fn contains(&self, position: u64) -> bool {
+        self.last.contains_key(&position)
+    }
+
+    fn record(&mut self, write: &Write) {
+        self.last_seq += 1;
+        let seq = self.last_seq;
+        let mut track = |position| {
+            self.last.insert(position, seq);
+            self.queue.push_back((seq, position));
+        };
+        match write {
+            Write::Item(item) => track(item.key.position()),
+            Write::Batch(batch) => batch.items.iter().for_each(|item| track(item.key.position())),
+            Write::Drop(keys) => keys.iter().for_each(|key| track(key.position())),
+            Write::Format(_) | Write::ClusterMap(_) => {}
+        }
+    }
+}
+
+impl Storage {
+    /// Issues a disk write, at most one per step. Subsequent effects wait until it is durable.
+    pub(super) fn persist(&mut self, write: Write, ctx: &mut ProcessContext<'_>) {
+        self.unsynced.record(&write);
+        ctx.persist(write);
+    }
+}

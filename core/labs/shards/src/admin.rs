@@ -1,0 +1,91 @@
+//! Scenario commands: `pause-move`, `resume-move`, `cancel-move`, `throttle-moves`, `drain` and
+//! `undrain`.
+
+use super::configuration::{Configuration, ShardId};
+use super::controller::ControllerCommand;
+use alloc::rc::Rc;
+use shardlab_base::NodeId;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_storage::Key;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ShardAdminCommand {
+    Pause(Rc<str>),
+    Resume(Rc<str>),
+    Cancel(Rc<str>),
+    /// Bytes per second; `None` removes the limit.
+    Throttle(Option<u64>),
+    /// `false` undrains the node.
+    Drain(Rc<str>, bool),
+}
+
+pub fn parse_shard(target: &str) -> Option<ShardId> {
+    target.strip_prefix('s')?.parse().ok().map(ShardId)
+}
+
+/// Resolves a shard name, index or key. Nonexistent shards are left for the controller to reject.
+pub fn resolve_shard(target: &str, initial_config: &Configuration) -> ShardId {
+    let by_index = || {
+        target.parse().ok().map(ShardId).filter(|shard| shard.index() < initial_config.owners.len())
+    };
+    parse_shard(target).or_else(by_index).unwrap_or_else(|| initial_config.shard(&Key::new(target)))
+}
+
+pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ShardAdminCommand> {
+    if keyword == "throttle-moves" {
+        if reader.accept("off") {
+            return Ok(ShardAdminCommand::Throttle(None));
+        }
+        let rate = reader.byte_rate("how many bytes a second copies may take, or off")?;
+        return Ok(ShardAdminCommand::Throttle(Some(rate)));
+    }
+    if let "drain" | "undrain" = keyword {
+        return Ok(ShardAdminCommand::Drain(
+            reader.word("a machine, such as n2")?.into(),
+            keyword == "drain",
+        ));
+    }
+    let shard = reader.word("the shard that moves, such as s3")?.into();
+    Ok(match keyword {
+        "pause-move" => ShardAdminCommand::Pause(shard),
+        "resume-move" => ShardAdminCommand::Resume(shard),
+        "cancel-move" => ShardAdminCommand::Cancel(shard),
+        other => return reader.fail(alloc::format!("\"{other}\" is no order.")),
+    })
+}
+
+impl ShardAdminCommand {
+    /// Returns `None` if the named node is not in this cluster.
+    #[must_use]
+    pub fn to_controller_command(
+        &self,
+        initial_config: &Configuration,
+        machine: &dyn Fn(&str) -> Option<NodeId>,
+    ) -> Option<ControllerCommand> {
+        let (target, constructor): (_, fn(ShardId) -> ControllerCommand) = match self {
+            Self::Pause(target) => (target, ControllerCommand::Pause),
+            Self::Resume(target) => (target, ControllerCommand::Resume),
+            Self::Cancel(target) => (target, ControllerCommand::Cancel),
+            Self::Throttle(rate) => return Some(ControllerCommand::Throttle(*rate)),
+            Self::Drain(name, drains) => {
+                return Some(ControllerCommand::Drain(machine(name)?, *drains));
+            }
+        };
+        Some(match initial_config.regions.is_some() && parse_shard(target).is_none() {
+            true => ControllerCommand::ForKey(target.clone(), Rc::new(constructor(ShardId(0)))),
+            false => constructor(resolve_shard(target, initial_config)),
+        })
+    }
+
+    /// Whether the command restores the initial setting.
+    #[must_use]
+    pub fn restores(&self) -> Option<bool> {
+        match self {
+            Self::Pause(_) => Some(false),
+            Self::Resume(_) => Some(true),
+            Self::Throttle(rate) => Some(rate.is_none()),
+            Self::Drain(_, drains) => Some(!drains),
+            Self::Cancel(_) => None,
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! Migration chunks and the resumable copy cursor.
+//!
+//! A copy proceeds in rounds: the first sends every key in order, and each later one sends the
+//! writes since the previous round began. The target replicates the cursor through its log and the
+//! source derives the next chunk from it alone, so leader changes lose nothing and duplicate chunks
+//! are harmless.
+//!
+//! **Invariant:** every copied key is at least as new as at `upto_version`. For keys after
+//! `last_key` this holds for the previous round.
+
+use super::configuration::ShardId;
+use super::data::{BackdatedVersion, ClientId, ClientStates, HandoffState, ShardData};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use serde::{Deserialize, Serialize};
+use shardlab_base::hash::StableHasher;
+use shardlab_raft::host::GroupId;
+use shardlab_storage::{Item, Key};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CopyCursor {
+    /// Number of completed rounds.
+    pub round: u32,
+    /// Lowest version that this round copies.
+    pub from_version: u64,
+    /// Shard version at the start of the round.
+    pub upto_version: u64,
+    /// `None` between rounds.
+    pub last_key: Option<Key>,
+    /// State of lower client IDs was sent ahead of the handoff.
+    pub next_client: ClientId,
+}
+
+impl Hash for CopyCursor {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.round, self.from_version, self.upto_version, &self.last_key).hash(state);
+        if self.next_client > 0 {
+            self.next_client.hash(state);
+        }
+    }
+}
+
+impl CopyCursor {
+    /// True if the copy is fully caught up with `data`.
+    #[must_use]
+    pub fn covers(&self, data: &ShardData) -> bool {
+        self.last_key.is_none() && self.from_version > data.version()
+    }
+
+    /// True if this cursor, advanced by dual writes, lies in the chunk's version range.
+    #[must_use]
+    pub fn is_within(&self, chunk: &MigrationChunk) -> bool {
+        let between_rounds =
+            [self, &chunk.start, &chunk.end].iter().all(|it| it.last_key.is_none());
+        between_rounds
+            && (self.round, self.next_client) == (chunk.start.round, chunk.start.next_client)
+            && (chunk.start.from_version..=chunk.end.from_version).contains(&self.from_version)
+    }
+
+    /// True if the copy of a frozen shard has passed `key`.
+    #[must_use]
+    pub fn has_passed(&self, key: &Key) -> bool {
+        self.round > 1 || self.last_key.as_ref().is_some_and(|last_key| key <= last_key)
+    }
+}
+
+/// Order-independent, additive checksum of keys, versions and values.
+pub fn checksum<'i>(items: impl Iterator<Item = &'i Item>) -> u64 {
+    items.fold(0, |sum, item| sum.wrapping_add(StableHasher::of(item)))
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct MigrationChunk {
+    pub shard: ShardId,
+    /// Epoch of the ownership change.
+    pub epoch: u32,
+    pub from: GroupId,
+    pub to: GroupId,
+    /// Cursor that the target must have for this chunk to apply.
+    pub start: CopyCursor,
+    /// Cursor after applying this chunk.
+    pub end: CopyCursor,
+    /// Versions of one key are adjacent.
+    pub items: Rc<[Item]>,
+    pub backdated: Vec<BackdatedVersion>,
+    /// Client state that does not fit in `handoff`.
+    pub clients: Option<Rc<ClientStates>>,
+    /// Lets the target start serving.
+    pub handoff: Option<Rc<HandoffState>>,
+    pub is_final: bool,
+    /// Set on the reply to an on-demand fetch, which does not advance the cursor.
+    pub requested_key: Option<Key>,
+    pub total_keys: u64,
+    pub is_dual_write: bool,
+    /// Checksum of the whole shard; set on the final chunk if verification is on.
+    pub checksum: Option<u64>,
+}
+
+impl MigrationChunk {
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        let items: u64 = self.items.iter().map(Item::bytes).sum();
+        16 + items
+            + BackdatedVersion::BYTES * self.backdated.len() as u64
+            + self.checksum.map_or(0, |_| 8)
+            + self.clients.as_ref().map_or(0, |clients| clients.bytes())
+            + self.handoff.as_ref().map_or(0, |handoff| handoff.bytes())
+    }
+
+    /// Drops client state already sent. If the rest exceeds `max_bytes`, returns a chunk with only
+    /// the next batch of clients.
+    #[must_use]
+    pub fn limit_clients(mut self, max_bytes: u64) -> Self {
+        let Some(handoff) = &mut self.handoff else { return self };
+        let rest = &mut Rc::make_mut(handoff).clients;
+        rest.retain(&|next_client| next_client >= self.start.next_client);
+        let Some(next) = rest.first_overflowing(max_bytes) else { return self };
+        rest.retain(&|next_client| next_client < next);
+        Self {
+            clients: Some(Rc::new(rest.clone())),
+            end: CopyCursor { next_client: next, ..self.start.clone() },
+            items: Rc::default(),
+            backdated: Vec::new(),
+            handoff: None,
+            is_final: false,
+            checksum: None,
+            ..self
+        }
+    }
+
+    #[must_use]
+    pub fn key_count(&self) -> u64 {
+        self.items.chunk_by(|one, other| one.key == other.key).count() as u64
+    }
+
+    /// A probe carries no data and only requests the target's cursor.
+    #[must_use]
+    pub fn is_probe(&self) -> bool {
+        let is_empty = self.items.is_empty() && self.clients.is_none() && self.handoff.is_none();
+        is_empty && !self.is_final && self.requested_key.is_none()
+    }
+}
+
+impl Hash for MigrationChunk {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (self.shard, self.epoch, self.from, self.to, self.is_final, self.total_keys).hash(state);
+        (&self.start, &self.end, &self.requested_key, self.handoff.is_some()).hash(state);
+        if self.is_dual_write {
+            self.is_dual_write.hash(state);
+        }
+        if let Some(sum) = self.checksum {
+            sum.hash(state);
+        }
+        for item in self.items.iter() {
+            (&item.key, item.version.0).hash(state);
+        }
+    }
+}
+
+impl PartialEq for MigrationChunk {
+    fn eq(&self, other: &Self) -> bool {
+        StableHasher::of(self) == StableHasher::of(other)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct InstalledShard {
+    pub chunk: Rc<MigrationChunk>,
+    pub data: Rc<ShardData>,
+    /// False if the target already served the shard (planted bug).
+    pub starts_serving: bool,
+}
+
+impl Hash for InstalledShard {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        (&self.chunk, self.data.digest(), self.starts_serving).hash(state);
+    }
+}
+
+impl PartialEq for InstalledShard {
+    fn eq(&self, other: &Self) -> bool {
+        StableHasher::of(self) == StableHasher::of(other)
+    }
+}

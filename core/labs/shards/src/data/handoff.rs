@@ -1,0 +1,90 @@
+//! Shard metadata transferred at handoff. Most of it is per client, so it can be chunked by client
+//! ID.
+
+use super::locks::LockTable;
+use super::{ClientId, ReadWindow, ShardData};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use serde::{Deserialize, Serialize};
+use shardlab_runtime::client::Outcome;
+
+pub(super) const DEDUP_ENTRY_BYTES: u64 = 20;
+
+/// The metadata a target needs before it can serve.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HandoffState {
+    /// Clients not sent in earlier chunks.
+    pub clients: ClientStates,
+    version: u64,
+    pub window: ReadWindow,
+}
+
+impl HandoffState {
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.clients.bytes() + if self.window == ReadWindow::default() { 0 } else { 16 }
+    }
+}
+
+/// Deduplication entries, locks and transaction records for a set of clients.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ClientStates {
+    dedup_table: BTreeMap<ClientId, (u32, Outcome)>,
+    locks: Option<Rc<LockTable>>,
+}
+
+impl ClientStates {
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        DEDUP_ENTRY_BYTES * self.dedup_table.len() as u64
+            + self.locks.as_ref().map_or(0, |it| it.bytes())
+    }
+
+    pub fn retain(&mut self, keep: &dyn Fn(ClientId) -> bool) {
+        self.dedup_table.retain(|client, _| keep(*client));
+        if let Some(locks) = &mut self.locks {
+            Rc::make_mut(locks).retain(keep);
+        }
+    }
+
+    /// The first client beyond `max_bytes`. At least one client always fits.
+    #[must_use]
+    pub fn first_overflowing(&self, max_bytes: u64) -> Option<ClientId> {
+        let mut sizes: BTreeMap<ClientId, u64> = BTreeMap::new();
+        let dedup_sizes = self.dedup_table.keys().map(|client| (*client, DEDUP_ENTRY_BYTES));
+        for (client, bytes) in dedup_sizes.chain(self.locks.iter().flat_map(|it| it.sizes())) {
+            *sizes.entry(client).or_default() += bytes;
+        }
+        let mut total = 0;
+        for (client, bytes) in sizes {
+            if total > 0 && total + bytes > max_bytes {
+                return Some(client);
+            }
+            total += bytes;
+        }
+        None
+    }
+}
+
+impl ShardData {
+    #[must_use]
+    pub fn handoff(&self) -> HandoffState {
+        let clients =
+            ClientStates { dedup_table: self.dedup_table.to_map(), locks: self.locks.clone() };
+        HandoffState { clients, version: self.version, window: self.window }
+    }
+
+    /// The clients must not be present yet.
+    pub fn import_clients(&mut self, clients: &ClientStates) {
+        for (client, entry) in clients.dedup_table.iter() {
+            self.dedup_table.insert(*client, entry.clone());
+        }
+        self.import_locks(clients.locks.as_deref(), &|_| true);
+    }
+
+    pub fn apply_handoff(&mut self, handoff: &HandoffState) {
+        self.advance_window(handoff.window);
+        self.version = handoff.version;
+        self.import_clients(&handoff.clients);
+    }
+}

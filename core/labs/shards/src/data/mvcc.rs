@@ -1,0 +1,346 @@
+//! MVCC: version chains, snapshot reads and garbage collection.
+//!
+//! A version is the leader's clock in milliseconds times `LOGICAL_RANGE`, plus a per-region write
+//! counter. A read raises `max_read_ts`, and later writes are pushed above it regardless of clock
+//! skew. This is CockroachDB's timestamp cache with one entry per region. The `ReadWindow` survives
+//! splits, merges and migrations.
+//!
+//! Transactional writes are *backdated* to their commit timestamp, as with Percolator's write
+//! column. That entry migrates in the same chunk as its version and is dropped once the GC horizon
+//! passes the version.
+//!
+//! **Invariant:** of a key's versions at or below the GC horizon, only the newest is retained.
+
+use super::ShardData;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use serde::{Deserialize, Serialize};
+use shardlab_base::hash::StableHasher;
+use shardlab_base::{Duration, Time};
+use shardlab_runtime::client::Outcome;
+use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
+
+/// Modulus of the write counter within a version.
+const LOGICAL_RANGE: u64 = 1_000_000;
+
+/// Wall-clock time in milliseconds.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct MvccTimestamp(pub u64);
+
+impl MvccTimestamp {
+    #[must_use]
+    pub fn before(wall: Time, ago: Duration) -> Self {
+        Self((wall.0.saturating_sub(ago.0) / 1_000).min(u64::MAX / LOGICAL_RANGE / 2))
+    }
+
+    #[must_use]
+    pub fn from_version(version: Version) -> Self {
+        Self(version.0 / LOGICAL_RANGE)
+    }
+
+    #[must_use]
+    pub fn to_duration(self) -> Duration {
+        Duration(self.0 * 1_000)
+    }
+}
+
+/// True if `version` belongs to the first write at or after `from`.
+#[must_use]
+pub fn is_next_version(from: u64, version: u64) -> bool {
+    version.checked_sub(from).is_some_and(|gap| gap.is_multiple_of(LOGICAL_RANGE))
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReadWindow {
+    /// Reads below this timestamp are rejected.
+    pub gc_horizon: MvccTimestamp,
+    /// No new write gets a version at or below this timestamp.
+    pub max_read_ts: MvccTimestamp,
+}
+
+/// A version that is visible from an earlier timestamp than it encodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackdatedVersion {
+    pub key: Key,
+    pub version: Version,
+    pub commit_ts: MvccTimestamp,
+}
+
+impl BackdatedVersion {
+    pub const BYTES: u64 = 8;
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct VersionChain {
+    key: Key,
+    /// Superseded versions, oldest first.
+    items: Vec<Item>,
+    /// Oldest first; may include the newest version.
+    backdated: Vec<BackdatedVersion>,
+}
+
+impl VersionChain {
+    fn new(key: &Key) -> Self {
+        Self { key: key.clone(), items: Vec::new(), backdated: Vec::new() }
+    }
+}
+
+fn find_backdated<'b>(all: &'b [BackdatedVersion], item: &Item) -> Option<&'b BackdatedVersion> {
+    all.get(all.binary_search_by_key(&item.version, |it| it.version).ok()?)
+}
+
+impl Keyed for VersionChain {
+    fn key(&self) -> &Key {
+        &self.key
+    }
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct VersionHistory {
+    chains: CowMap<VersionChain>,
+    count: u64,
+    bytes: u64,
+}
+
+impl ShardData {
+    /// Superseded versions, oldest first.
+    #[must_use]
+    pub fn old_versions(&self, key: &Key) -> &[Item] {
+        self.mvcc.as_ref().and_then(|history| history.chains.get(key)).map_or(&[], |it| &it.items)
+    }
+
+    pub(super) fn backdated_of(&self, key: &Key) -> &[BackdatedVersion] {
+        self.mvcc
+            .as_ref()
+            .and_then(|history| history.chains.get(key))
+            .map_or(&[], |it| &it.backdated)
+    }
+
+    #[must_use]
+    pub fn backdated(&self, items: &[Item]) -> Vec<BackdatedVersion> {
+        items
+            .iter()
+            .filter_map(|it| find_backdated(self.backdated_of(&it.key), it))
+            .cloned()
+            .collect()
+    }
+
+    /// Records a commit timestamp, unless no read could observe the difference.
+    pub(super) fn backdate(&mut self, new: &BackdatedVersion) {
+        if MvccTimestamp::from_version(new.version) <= new.commit_ts.max(self.window.gc_horizon) {
+            return;
+        }
+        let history = Rc::make_mut(self.mvcc.get_or_insert_default());
+        let all = &mut history
+            .chains
+            .get_or_insert_with(&new.key, || VersionChain::new(&new.key))
+            .backdated;
+        if let Err(at) = all.binary_search_by_key(&new.version, |it| it.version) {
+            history.bytes += BackdatedVersion::BYTES;
+            all.insert(at, new.clone());
+        }
+    }
+
+    pub fn versions<'d>(&'d self, newest: &'d Item) -> impl Iterator<Item = &'d Item> + Clone {
+        self.old_versions(&newest.key).iter().chain([newest])
+    }
+
+    pub fn all_versions(&self) -> impl Iterator<Item = &Item> {
+        self.items().flat_map(|newest| self.versions(newest))
+    }
+
+    /// Count and bytes of retained old versions.
+    #[must_use]
+    pub fn history_size(&self) -> (u64, u64) {
+        self.mvcc.as_ref().map_or((0, 0), |history| (history.count, history.bytes))
+    }
+
+    #[must_use]
+    pub fn window(&self) -> ReadWindow {
+        self.window
+    }
+
+    #[must_use]
+    pub fn without_history(&self) -> Self {
+        Self { mvcc: None, ..self.clone() }
+    }
+
+    #[must_use]
+    pub fn without_read_ts(&self) -> Self {
+        Self {
+            window: ReadWindow { max_read_ts: self.window.gc_horizon, ..self.window },
+            ..self.clone()
+        }
+    }
+
+    pub(super) fn next_version(&self, now: MvccTimestamp) -> u64 {
+        let (next, at) = (self.version + 1, now.0.max(self.window.max_read_ts.0 + 1));
+        next.max(at * LOGICAL_RANGE + next % LOGICAL_RANGE)
+    }
+
+    pub(super) fn retain_version(&mut self, item: Item) {
+        let history = Rc::make_mut(self.mvcc.get_or_insert_default());
+        let older = history.chains.get_or_insert_with(&item.key, || VersionChain::new(&item.key));
+        if let Err(at) = older.items.binary_search_by_key(&item.version, |it| it.version) {
+            (history.count, history.bytes) = (history.count + 1, history.bytes + item.bytes());
+            older.items.insert(at, item);
+        }
+    }
+
+    pub(super) fn gc_key(&mut self, key: &Key) {
+        let Some(newest) = self.item(key) else { return };
+        let is_expired = |version| MvccTimestamp::from_version(version) <= self.window.gc_horizon;
+        let obsolete =
+            self.versions(newest).take_while(|it| is_expired(it.version)).count().saturating_sub(1);
+        let passed = self.backdated_of(key).partition_point(|it| is_expired(it.version));
+        let Some(history) = self.mvcc.as_mut().filter(|_| obsolete + passed > 0).map(Rc::make_mut)
+        else {
+            return;
+        };
+        let Some(older) = history.chains.get_mut(key) else { return };
+        history.bytes -= BackdatedVersion::BYTES * older.backdated.drain(..passed).len() as u64;
+        for item in older.items.drain(..obsolete) {
+            (history.count, history.bytes) = (history.count - 1, history.bytes - item.bytes());
+        }
+    }
+
+    /// Raises the window to at least `other` and collects garbage. Returns the number of versions
+    /// dropped.
+    pub fn advance_window(&mut self, other: ReadWindow) -> u64 {
+        let horizon = self.window.gc_horizon.max(other.gc_horizon);
+        let window = ReadWindow {
+            gc_horizon: horizon,
+            max_read_ts: self.window.max_read_ts.max(other.max_read_ts).max(horizon),
+        };
+        if core::mem::replace(&mut self.window, window) != window {
+            self.digest = StableHasher::of(&(self.digest, horizon));
+        }
+        let before = self.history_size().0;
+        let older = self.mvcc.iter().flat_map(|history| history.chains.iter());
+        let keys: Vec<Key> = older.map(|it| it.key.clone()).collect();
+        for key in &keys {
+            self.gc_key(key);
+        }
+        let after = self.history_size().0;
+        self.mvcc.take_if(|history| history.bytes == 0);
+        before - after
+    }
+
+    /// Returns `None` if `at` is below the GC horizon.
+    fn record_read(&mut self, at: MvccTimestamp) -> Option<()> {
+        (at >= self.window.gc_horizon)
+            .then(|| self.window.max_read_ts = self.window.max_read_ts.max(at))
+    }
+
+    pub fn get_at(&mut self, key: &Key, at: MvccTimestamp) -> Option<Outcome> {
+        self.record_read(at)?;
+        let found =
+            self.item(key).and_then(|newest| visible_version(self.mvcc.as_deref(), newest, at));
+        Some(found.map_or(Outcome::Absent, |item| Outcome::Found(Rc::new(item.clone()))))
+    }
+
+    pub fn scan_at(&mut self, from: &Key, count: u16, at: MvccTimestamp) -> Option<Vec<Item>> {
+        self.record_read(at)?;
+        let all = self.items.by_text(from.text());
+        let found = all.filter_map(|newest| visible_version(self.mvcc.as_deref(), newest, at));
+        Some(found.take(count.into()).cloned().collect())
+    }
+}
+
+/// Returns `None` for a tombstone.
+fn visible_version<'i>(
+    history: Option<&'i VersionHistory>,
+    newest: &'i Item,
+    at: MvccTimestamp,
+) -> Option<&'i Item> {
+    let history = history.and_then(|history| history.chains.get(&newest.key));
+    let (older, backdated) = history.map_or((&[][..], &[][..]), |it| (&it.items, &it.backdated));
+    let since = |item| {
+        find_backdated(backdated, item)
+            .map_or(MvccTimestamp::from_version(item.version), |it| it.commit_ts)
+    };
+    let mut all = older.iter().chain([newest]).rev();
+    all.find(|it| since(it) <= at).filter(|it| it.value != Value::Tombstone)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::chunk::{CopyCursor, checksum};
+    use crate::data::ClientRequest;
+    use shardlab_runtime::client::Op;
+
+    fn put(data: &mut ShardData, key: &str, value: &str, at: u64) {
+        let what = Op::put(Key::new(key), Value::Text(value.into()));
+        data.apply(&ClientRequest {
+            client: data.version,
+            op: 1,
+            operation: what,
+            region: None,
+            timestamp: Some(MvccTimestamp(at)),
+            step: None,
+        });
+    }
+
+    fn get(data: &mut ShardData, key: &str, at: u64) -> Option<alloc::string::String> {
+        data.get_at(&Key::new(key), MvccTimestamp(at)).map(|outcome| match outcome {
+            Outcome::Found(item) => item.value.format(),
+            _ => "nothing".into(),
+        })
+    }
+
+    fn three_versions() -> ShardData {
+        let mut data = ShardData::default();
+        for (value, at) in [("a", 10), ("b", 20), ("c", 30)] {
+            put(&mut data, "x", value, at);
+            put(&mut data, "y", value, at + 1);
+        }
+        data
+    }
+
+    #[test]
+    fn snapshot_is_readable_until_gc() {
+        let mut data = three_versions();
+        let found = [9, 10, 29, 30].map(|at| get(&mut data, "x", at));
+        assert_eq!(found, ["nothing", "a", "b", "c"].map(|it| Some(it.into())));
+        assert_eq!(
+            data.advance_window(ReadWindow {
+                gc_horizon: MvccTimestamp(25),
+                ..ReadWindow::default()
+            }),
+            2
+        );
+        assert_eq!((get(&mut data, "x", 24), get(&mut data, "x", 25)), (None, Some("b".into())));
+    }
+
+    #[test]
+    fn write_is_pushed_above_read_timestamp() {
+        let mut data = three_versions();
+        let read = get(&mut data, "x", 90);
+        let (mut left, _) = data.split_at("y");
+        put(&mut left, "x", "late", 40);
+        assert_eq!((get(&mut left, "x", 90), get(&mut left, "x", 91)), (read, Some("late".into())));
+        assert!(is_next_version(data.version() + 1, left.version()));
+    }
+
+    #[test]
+    fn versions_survive_split_merge_and_copy() {
+        let data = three_versions();
+        let (mut left, right) = data.split_at("y");
+        assert_eq!((left.history_size().0, right.history_size().0), (2, 2));
+        left.absorb(&right);
+        let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
+        while !cursor.covers(&left) {
+            let (mut items, upto) = left.next_batch(&cursor, 1).expect("it is behind");
+            items.reverse();
+            copy.ingest(&items, &[], true);
+            cursor = upto;
+        }
+        assert_eq!(
+            (checksum(copy.all_versions()), copy.history_size()),
+            (checksum(data.all_versions()), data.history_size())
+        );
+    }
+}

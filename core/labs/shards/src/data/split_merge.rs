@@ -1,0 +1,96 @@
+//! Splitting and merging shard contents.
+//!
+//! Both halves inherit the deduplication table, because its entries do not record their keys, and
+//! the version counter, so that each key's versions keep increasing.
+
+use super::ShardData;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::StableHasher;
+use shardlab_storage::{Item, Value};
+
+impl ShardData {
+    /// `key` belongs to the right half.
+    #[must_use]
+    pub fn split_at(&self, key: &str) -> (Self, Self) {
+        let part = |is_right: bool| {
+            let mut data = Self { version: self.version, window: self.window, ..Self::default() };
+            data.copy_keys(self, |item| (item.key.text() >= key) == is_right);
+            data.import_locks(self.locks.as_deref(), &|locked_key| {
+                (locked_key.text() >= key) == is_right
+            });
+            data.dedup_table = self.dedup_table.clone();
+            data.digest = StableHasher::of(&(self.digest, key, is_right));
+            data
+        };
+        (part(false), part(true))
+    }
+
+    fn copy_keys(&mut self, other: &Self, in_range: impl Fn(&&Item) -> bool) {
+        for item in other.items().filter(in_range) {
+            self.put(item.clone());
+            for older in other.old_versions(&item.key) {
+                self.retain_version(older.clone());
+            }
+            other.backdated_of(&item.key).iter().for_each(|it| self.backdate(it));
+        }
+    }
+
+    pub fn absorb(&mut self, other: &Self) {
+        self.copy_keys(other, |_| true);
+        self.import_locks(other.locks.as_deref(), &|_| true);
+        self.advance_window(other.window);
+        for (client, (op, outcome)) in other.dedup_table.to_map().iter() {
+            if self.dedup_table.get(client).is_none_or(|(known, _)| known < op) {
+                self.dedup_table.insert(*client, (*op, outcome.clone()));
+            }
+        }
+        self.version = self.version.max(other.version);
+        self.digest = StableHasher::of(&(self.digest, other.digest));
+    }
+
+    #[must_use]
+    pub fn key_sizes(&self) -> Vec<(Rc<str>, u64)> {
+        let mut all: Vec<&Item> = self.items().collect();
+        all.sort_by_key(|item| item.key.text());
+        let bytes = |item| self.versions(item).map(Item::bytes).sum();
+        all.iter().map(|item| (item.key.text().into(), bytes(item))).collect()
+    }
+
+    /// Size of non-deleted keys plus retained old versions.
+    #[must_use]
+    pub fn live_bytes(&self) -> u64 {
+        let live = self.items().filter(|item| item.value != Value::Tombstone);
+        live.map(Item::bytes).sum::<u64>() + self.history_size().1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::data::{ClientRequest, ExecResult};
+    use shardlab_runtime::client::{Op, OpKind};
+    use shardlab_storage::Key;
+
+    fn call(client: u64, op: u32, key: &str) -> ClientRequest {
+        let value = Some(Value::Text("a".into()));
+        let what = Op { verb: OpKind::Append, key: Key::new(key), value, expected: None };
+        ClientRequest { client, op, operation: what, region: None, timestamp: None, step: None }
+    }
+
+    #[test]
+    fn dedup_table_survives_split_and_merge() {
+        let mut data = ShardData::default();
+        let ExecResult::Executed(first) = data.apply(&call(1, 1, "b")) else { panic!() };
+        data.apply(&call(2, 1, "x"));
+        let (mut left, mut right) = data.split_at("m");
+        assert_eq!((left.key_count(), right.key_count(), left.version()), (1, 1, 2));
+        assert_eq!(left.apply(&call(1, 1, "b")), ExecResult::Duplicate(first.clone()));
+        // The client continues in the right half; then the halves merge.
+        right.apply(&call(1, 2, "y"));
+        left.absorb(&right);
+        assert_eq!((left.key_count(), left.version()), (3, 3));
+        assert_eq!(left.apply(&call(1, 1, "b")), ExecResult::Stale);
+        assert!(matches!(left.apply(&call(1, 2, "y")), ExecResult::Duplicate(_)));
+    }
+}

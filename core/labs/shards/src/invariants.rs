@@ -1,0 +1,348 @@
+//! Invariants: single ownership, convergence, snapshot consistency and transaction atomicity.
+
+mod atomicity;
+mod snapshots;
+
+use self::atomicity::AtomicityChecker;
+use self::snapshots::SnapshotChecker;
+use super::app::ApplyResult;
+use super::configuration::{ReplicaGroup, ShardId};
+use super::metrics::{AppliedIndexes, ShardMetrics, ledger_id};
+use super::{Process, ShardEvent};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::client::Outcome;
+use shardlab_runtime::lab::Invariant;
+use shardlab_runtime::lab::Monitor;
+use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::metric::CommonMetrics;
+use shardlab_sim::Fault;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct DualOwnership {
+    shard: ShardId,
+    groups: (GroupId, GroupId),
+    seq: u32,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct ShardCheckers {
+    applied: AppliedIndexes,
+    served: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
+    dual_ownership: Option<DualOwnership>,
+    machines: BTreeMap<GroupId, Rc<[NodeId]>>,
+    /// `None` without MVCC.
+    snapshots: Option<SnapshotChecker>,
+    atomicity: AtomicityChecker,
+}
+
+impl ShardCheckers {
+    fn snapshot_violation(&self) -> Option<&(Rc<str>, [u32; 2])> {
+        self.snapshots.as_ref()?.violation.as_ref()
+    }
+
+    fn snapshot_read_count(&self) -> usize {
+        self.snapshots.as_ref().map_or(0, |it| it.reads.len())
+    }
+
+    /// A group is up while a majority of its nodes is.
+    fn update_liveness(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
+        for (group, machines) in self.machines.iter() {
+            let up = machines.iter().filter(|node| cluster.machine(**node).is_some()).count();
+            common.ledger.set_running(ledger_id(*group), 2 * up > machines.len(), cluster.now());
+        }
+    }
+
+    /// A group loses its keys when no replica's disk holds it.
+    fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
+        for (group, machines) in self.machines.iter() {
+            let has = |node: &NodeId| {
+                cluster.durable(*node).is_some_and(|disk| disk.groups.contains_key(group))
+            };
+            if !machines.iter().any(has) {
+                common.ledger.resync(ledger_id(*group), core::iter::empty(), cluster.now());
+            }
+        }
+    }
+
+    fn on_applied(&mut self, group: GroupId, result: &ApplyResult, seq: u32) {
+        self.atomicity.on_applied(result, seq);
+        match result {
+            ApplyResult::Configured(next) => {
+                for group in next.groups.iter() {
+                    self.machines.insert(group.id, group.machines.clone());
+                }
+            }
+            ApplyResult::Bootstrapped(bootstrap) => {
+                for (shard, _) in &bootstrap.shards {
+                    self.start_serving(*shard, group, seq);
+                }
+                if bootstrap.features.version_retention.is_some() {
+                    let snapshots = self.snapshots.get_or_insert_default();
+                    for item in bootstrap.shards.iter().flat_map(|(_, data)| data.items()) {
+                        snapshots.record_write(item, seq);
+                    }
+                }
+            }
+            ApplyResult::Executed {
+                is_duplicate: false, outcome: Outcome::Written(item), ..
+            } => {
+                self.snapshots.iter_mut().for_each(|it| it.record_write(item, seq));
+            }
+            ApplyResult::Read(read) => self.snapshots.iter_mut().for_each(|it| it.read(read, seq)),
+            ApplyResult::TxnStep(it) => {
+                if let Some((snapshots, (item, at))) = self.snapshots.as_mut().zip(it.written()) {
+                    snapshots.record_write_at(&item, at, seq);
+                }
+            }
+            ApplyResult::Adopted(adoption) => {
+                for shard in &adoption.stopped {
+                    self.stop_serving(*shard, group);
+                }
+                for shard in &adoption.started {
+                    self.start_serving(*shard, group, seq);
+                }
+            }
+            ApplyResult::Installed(it) if it.starts_serving => {
+                self.start_serving(it.chunk.shard, group, seq)
+            }
+            ApplyResult::Released(outgoing, true) => self.stop_serving(outgoing.shard, group),
+            ApplyResult::OutgoingAborted(shard, _, true) => self.start_serving(*shard, group, seq),
+            _ => {}
+        }
+    }
+
+    fn start_serving(&mut self, shard: ShardId, group: GroupId, seq: u32) {
+        let groups = Rc::make_mut(&mut self.served).entry(shard).or_default();
+        if let Some(other) = groups.iter().find(|other| **other != group)
+            && self.dual_ownership.is_none()
+        {
+            self.dual_ownership = Some(DualOwnership { shard, groups: (*other, group), seq });
+        }
+        groups.push(group);
+    }
+
+    fn stop_serving(&mut self, shard: ShardId, group: GroupId) {
+        Rc::make_mut(&mut self.served).entry(shard).or_default().retain(|other| *other != group);
+    }
+}
+
+impl Monitor<Process> for ShardCheckers {
+    fn observe(
+        &mut self,
+        moment: EventMeta,
+        seen: Observation<'_, ShardEvent>,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> MonitorResult {
+        match seen {
+            Observation::Lab(ShardEvent::Applied { group, index, result }) => {
+                if !self.applied.advance(*group, *index) {
+                    return MonitorResult::default();
+                }
+                let violations = |it: &Self| {
+                    (
+                        it.dual_ownership.is_some(),
+                        it.snapshot_violation().is_some(),
+                        it.atomicity.violation.is_some(),
+                    )
+                };
+                let before = violations(self);
+                self.on_applied(*group, result, moment.seq);
+                MonitorResult { violated: before != violations(self), metrics_changed: false }
+            }
+            Observation::Fault(
+                Fault::Started | Fault::Crashed | Fault::Halted | Fault::Paused | Fault::Resumed,
+            ) => {
+                self.update_liveness(cluster, common);
+                MonitorResult { violated: false, metrics_changed: true }
+            }
+            Observation::Fault(Fault::Wiped) => {
+                self.on_wipe(cluster, common);
+                MonitorResult { violated: false, metrics_changed: true }
+            }
+            Observation::Lab(_)
+            | Observation::Client(_)
+            | Observation::WriteCompleted
+            | Observation::Fault(_) => MonitorResult::default(),
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ShardInvariant {
+    /// A shard is served by at most one group at a time.
+    OneOwner,
+    /// At the end, every group has the latest configuration and all migrations have finished.
+    Settled,
+    /// A snapshot read sees exactly the writes up to its timestamp, and none commits below it
+    /// later.
+    SnapshotConsistency,
+    /// A transaction writes both keys at one timestamp, or neither.
+    TxnAtomicity,
+    /// At the end every lock was committed or rolled back.
+    Unlocked,
+}
+
+type CheckerInput<'p> = CheckInput<'p, ShardCheckers, ShardMetrics>;
+
+fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
+    let last = metrics.latest_config()?;
+    let behind =
+        |group: &&GroupId| metrics.groups.get(group).is_none_or(|status| status.epoch < last.epoch);
+    let mut groups = last.groups.iter().map(|group| &group.id);
+    if let Some(group) = groups.find(behind) {
+        let number = metrics.groups.get(group).map_or(0, |it| it.epoch);
+        return Some(format!("g{} goes by configuration {number} of {}", group.0, last.epoch));
+    }
+    let wrong = last.shards().find(|shard| {
+        let owner = last.owner(*shard).and_then(|owner| metrics.groups.get(&owner));
+        !owner.is_some_and(|it| it.serving.contains_key(shard) && !it.awaiting.contains(shard))
+    });
+    if let Some(shard) = wrong {
+        return Some(format!("the owner of s{} does not have it", shard.0));
+    }
+    let is_drained =
+        |group: &&ReplicaGroup| group.machines.iter().any(|it| last.topology.is_drained(*it));
+    let stays = last.groups.iter().find(is_drained).map(|it| it.id);
+    if let Some(group) = stays.or(metrics.draining.first().map(|it| it.0)) {
+        return Some(format!("g{} still has a replica on a machine that is drained", group.0));
+    }
+    let left = metrics.moves.iter().find(|it| it.deleted_at.is_none())?;
+    Some(format!("g{} still keeps s{}, which it gave away", left.from.0, left.shard.0))
+}
+
+impl Invariant<Process> for ShardInvariant {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        Some(match keyword {
+            "one-owner" => Self::OneOwner,
+            "settled" => Self::Settled,
+            "true-past" => Self::SnapshotConsistency,
+            "whole-pairs" => Self::TxnAtomicity,
+            "unlocked" => Self::Unlocked,
+            _ => return None,
+        })
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        matches!(self, Self::Settled | Self::Unlocked)
+    }
+
+    fn holds(self, input: CheckerInput<'_>) -> bool {
+        match self {
+            Self::OneOwner => input.monitor.dual_ownership.is_none(),
+            Self::Settled => convergence_failure(input.metrics).is_none(),
+            Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
+            Self::TxnAtomicity => input.monitor.atomicity.violation.is_none(),
+            Self::Unlocked => input.metrics.locks.open.is_empty(),
+        }
+    }
+
+    fn vacuous_reason(self, input: CheckerInput<'_>) -> Option<&'static str> {
+        if self == Self::SnapshotConsistency {
+            return (input.monitor.snapshot_read_count() == 0)
+                .then_some("no read of a snapshot was answered");
+        }
+        if self == Self::TxnAtomicity {
+            let is_idle = self.holds(input) && input.metrics.locks.committed() == 0;
+            return is_idle.then_some("no pair was committed");
+        }
+        if self == Self::Unlocked {
+            return (input.metrics.locks.acquired == 0).then_some("no key was locked");
+        }
+        // Splits, merges and replica moves also exercise convergence.
+        let is_changed =
+            input.metrics.split_merge_counts() != (0, 0) || input.metrics.replica_moves() > 0;
+        let is_reconfigured = self == Self::Settled && is_changed;
+        let is_idle = input.metrics.moves.is_empty() && !is_reconfigured;
+        (self.holds(input) && is_idle).then_some("no shard was to move")
+    }
+
+    fn describe(self, clusters: &[CheckerInput<'_>], _: &NodeTable) -> String {
+        let moves: usize =
+            clusters.iter().map(|input| input.metrics.completed_migrations().count()).sum();
+        match self {
+            Self::OneOwner => {
+                match clusters.iter().find_map(|input| input.monitor.dual_ownership) {
+                    Some(DualOwnership { shard, groups: (one, other), .. }) => {
+                        format!("g{} and g{} served s{} at once", one.0, other.0, shard.0)
+                    }
+                    None => format!("{} moved, none served twice", pluralize(moves, "shard")),
+                }
+            }
+            Self::Settled => {
+                match clusters.iter().find_map(|input| convergence_failure(input.metrics)) {
+                    Some(message) => message,
+                    None => format!("{} moved, nothing left behind", pluralize(moves, "shard")),
+                }
+            }
+            Self::SnapshotConsistency => {
+                match clusters.iter().find_map(|input| input.monitor.snapshot_violation()) {
+                    Some((message, _)) => String::from(&**message),
+                    None => {
+                        let reads: usize =
+                            clusters.iter().map(|input| input.monitor.snapshot_read_count()).sum();
+                        format!("{} found what was there then", pluralize(reads, "snapshot read"))
+                    }
+                }
+            }
+            Self::TxnAtomicity => match clusters
+                .iter()
+                .find_map(|input| input.monitor.atomicity.violation.as_ref())
+            {
+                Some((message, _)) => String::from(&**message),
+                None => {
+                    let pairs: u64 =
+                        clusters.iter().map(|input| input.metrics.locks.committed()).sum();
+                    let pairs = pluralize(pairs, "pair");
+                    match clusters
+                        .iter()
+                        .map(|input| input.monitor.atomicity.pending_count())
+                        .sum::<usize>()
+                    {
+                        0 => format!("{pairs} committed, none by half"),
+                        due => format!("{pairs} committed, {due} with a key not written so far"),
+                    }
+                }
+            },
+            Self::Unlocked => match clusters
+                .iter()
+                .find_map(|input| input.metrics.locks.open.first())
+            {
+                Some(lock) => {
+                    format!("the lock on {} was neither committed nor rolled back", lock.key.text())
+                }
+                None => {
+                    let locks: u64 =
+                        clusters.iter().map(|input| input.metrics.locks.acquired).sum();
+                    format!("{} set, none left", pluralize(locks, "lock"))
+                }
+            },
+        }
+    }
+
+    fn evidence(self, clusters: &[CheckerInput<'_>]) -> Vec<u32> {
+        match self {
+            Self::OneOwner => clusters
+                .iter()
+                .filter_map(|input| input.monitor.dual_ownership.map(|it| it.seq))
+                .collect(),
+            Self::Settled | Self::Unlocked => Vec::new(),
+            Self::SnapshotConsistency | Self::TxnAtomicity => {
+                let wrong = clusters.iter().filter_map(|input| match self {
+                    Self::SnapshotConsistency => input.monitor.snapshot_violation(),
+                    _ => input.monitor.atomicity.violation.as_ref(),
+                });
+                let mut events: Vec<u32> = wrong.flat_map(|(_, events)| *events).collect();
+                events.dedup();
+                events
+            }
+        }
+    }
+}

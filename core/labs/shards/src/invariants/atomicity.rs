@@ -1,0 +1,97 @@
+//! Atomicity checker for two-key transactions. Tracks locks independently of splits and migrations.
+//!
+//! Once a primary commits, its secondary must commit at the same timestamp before any request or
+//! snapshot observes that key. The history and snapshot checkers cover other read anomalies.
+
+use crate::app::ApplyResult;
+use crate::data::{MvccTimestamp, TxnLock, TxnStatus};
+use crate::store::TxnStepResult;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_runtime::client::Outcome;
+use shardlab_storage::Key;
+
+/// Commit timestamp and trace event.
+type PrimaryCommit = (MvccTimestamp, u32);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct AtomicityChecker {
+    secondaries: Vec<(Rc<TxnLock>, Option<PrimaryCommit>)>,
+    /// First violation and its trace events.
+    pub(super) violation: Option<(Rc<str>, [u32; 2])>,
+}
+
+impl AtomicityChecker {
+    pub(super) fn on_applied(&mut self, result: &ApplyResult, seq: u32) {
+        match result {
+            ApplyResult::TxnStep(it) => self.on_step(it, seq),
+            ApplyResult::Read(read) => {
+                self.check_missed_write(
+                    &|key, at| at <= read.at && read.covers(key),
+                    "a snapshot lacks",
+                    seq,
+                );
+            }
+            ApplyResult::Executed {
+                is_duplicate: false,
+                outcome: Outcome::Found(item) | Outcome::Written(item),
+                ..
+            } => self.check_missed_write(&|key, _| *key == item.key, "a call has missed", seq),
+            _ => {}
+        }
+    }
+
+    pub(super) fn pending_count(&self) -> usize {
+        self.secondaries.iter().filter(|(_, due)| due.is_some()).count()
+    }
+
+    /// Reports a violation if `predicate` matches the unwritten secondary of a committed primary.
+    fn check_missed_write(
+        &mut self,
+        predicate: &dyn Fn(&Key, MvccTimestamp) -> bool,
+        description: &str,
+        seq: u32,
+    ) {
+        for (lock, due) in &self.secondaries {
+            if let Some((_, before)) = due.filter(|(at, _)| predicate(&lock.key, *at)) {
+                let (key, primary) = (lock.key.text(), lock.primary.text());
+                let message = format!(
+                    "{primary} and {key} were committed together, and {description} the write of {key}"
+                );
+                self.violation.get_or_insert((message.into(), [before, seq]));
+            }
+        }
+    }
+
+    fn on_step(&mut self, it: &TxnStepResult, seq: u32) {
+        let (txn_id, key) = ((it.request.client, it.request.op), &it.request.operation.key);
+        let index = self.secondaries.iter().position(|(lock, _)| lock.txn_id == txn_id);
+        let is_atomic = match (it.status, &it.lock, index) {
+            (TxnStatus::Locked(_), Some(lock), _) if !lock.is_primary() => {
+                return self.secondaries.push((lock.clone(), None));
+            }
+            (TxnStatus::Committed(at, _), Some(lock), Some(index)) if lock.is_primary() => {
+                self.secondaries[index].1.replace((at, seq)).is_none()
+            }
+            (TxnStatus::Committed(at, _), Some(_), Some(index)) => {
+                self.secondaries.remove(index).1.is_some_and(|(due, _)| due == at)
+            }
+            (TxnStatus::Committed(..), Some(_), None) => false,
+            (TxnStatus::RolledBack | TxnStatus::Forgotten, _, Some(index))
+                if self.secondaries[index].0.key == *key =>
+            {
+                if self.secondaries[index].1.is_some() {
+                    self.check_missed_write(&|due, _| due == key, "its group has lost", seq);
+                }
+                self.secondaries.remove(index);
+                true
+            }
+            _ => true,
+        };
+        if !is_atomic {
+            let message = format!("{} was committed without the other key of its pair", key.text());
+            self.violation.get_or_insert((message.into(), [seq, seq]));
+        }
+    }
+}

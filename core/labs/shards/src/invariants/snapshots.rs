@@ -1,0 +1,96 @@
+//! Snapshot read checker. Retains every committed write and is independent of regions and GC. A
+//! read must match the writes up to its timestamp, and no later write may commit at or below it.
+
+use crate::data::MvccTimestamp;
+use crate::store::SnapshotRead;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::cow_log::CowLog;
+use shardlab_runtime::client::Outcome;
+use shardlab_storage::{CowMap, Item, Key, Keyed, Value};
+
+/// Writes in commit order, with their commit timestamps.
+#[derive(Clone, Debug)]
+struct KeyHistory {
+    key: Key,
+    items: Vec<(MvccTimestamp, Item)>,
+}
+
+impl Keyed for KeyHistory {
+    fn key(&self) -> &Key {
+        &self.key
+    }
+}
+
+impl KeyHistory {
+    fn at(&self, at: MvccTimestamp) -> Option<&Item> {
+        let last = self.items.iter().rev().find(|it| it.0 <= at).map(|it| &it.1);
+        last.filter(|it| it.value != Value::Tombstone)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct SnapshotChecker {
+    writes: CowMap<KeyHistory>,
+    /// Answered reads, with their trace event and the running maximum read timestamp.
+    pub(super) reads: CowLog<(Rc<SnapshotRead>, u32, MvccTimestamp)>,
+    /// First violation and its trace events.
+    pub(super) violation: Option<(Rc<str>, [u32; 2])>,
+}
+
+fn format_value(item: Option<&Item>) -> String {
+    item.map_or_else(|| String::from("nothing"), |it| it.value.format())
+}
+
+impl SnapshotChecker {
+    pub(super) fn record_write(&mut self, item: &Item, seq: u32) {
+        self.record_write_at(item, MvccTimestamp::from_version(item.version), seq);
+    }
+
+    pub(super) fn record_write_at(&mut self, item: &Item, at: MvccTimestamp, seq: u32) {
+        let key = &item.key;
+        self.writes
+            .get_or_insert_with(key, || KeyHistory { key: key.clone(), items: Vec::new() })
+            .items
+            .push((at, item.clone()));
+        let mut later_reads =
+            self.reads.iter_from(0).rev().take_while(|(.., latest)| *latest >= at);
+        if let Some((read, before, _)) = later_reads.find(|(it, ..)| it.at >= at && it.covers(key))
+        {
+            let (key, at, read) = (key.text(), at.to_duration(), read.at.to_duration());
+            let message = format!("{key} was read as of {read}, and then written as of {at}");
+            self.violation.get_or_insert((message.into(), [*before, seq]));
+        }
+    }
+
+    pub(super) fn read(&mut self, read: &Rc<SnapshotRead>, seq: u32) {
+        let key = &read.operation.key;
+        let mismatch = |writes: &KeyHistory, found: Option<&Item>| {
+            let (key, at, expected) =
+                (writes.key.text(), read.at.to_duration(), writes.at(read.at));
+            (expected != found).then(|| {
+                format!(
+                    "a read of {key} as of {at} found {}, where it held {}",
+                    format_value(found),
+                    format_value(expected)
+                )
+            })
+        };
+        let violation = match &read.outcome {
+            Outcome::Found(item) => self.writes.get(key).and_then(|it| mismatch(it, Some(item))),
+            Outcome::Absent => self.writes.get(key).and_then(|it| mismatch(it, None)),
+            Outcome::Rows(rows) => {
+                let mut all = self.writes.by_text(key.text()).take_while(|it| read.covers(&it.key));
+                all.find_map(|it| mismatch(it, rows.get(&it.key)))
+            }
+            _ => return,
+        };
+        if let Some(message) = violation {
+            self.violation.get_or_insert((message.into(), [seq, seq]));
+        }
+        let latest = self.reads.last().map_or(read.at, |(.., latest)| read.at.max(*latest));
+        self.reads.push((read.clone(), seq, latest));
+    }
+}

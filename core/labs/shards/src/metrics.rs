@@ -1,0 +1,669 @@
+//! Metrics derived from applied log entries.
+//!
+//! Each entry counts once, when the first replica applies it. Keys are accounted per group rather
+//! than per node.
+
+mod leaders;
+mod locks;
+mod regions;
+mod work;
+
+use super::app::ApplyResult;
+use super::chunk::{InstalledShard, MigrationChunk};
+use super::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
+use super::heat::HeatSeries;
+use super::message::ShardEvent;
+use super::migration_control::MigrationControl;
+use super::monitor::{self, GAUGES, GaugeSample, HealthMonitor};
+use super::outage::OutageTracker;
+use super::progress::MigrationProgress;
+use super::region::placement_driver::MoveCause;
+use super::region::plan::HoldReason;
+use super::store::{ConfigTransition, GroupBootstrap, OutgoingShard, StoreFeatures};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::host::GroupId;
+use shardlab_raft::{Index, Term};
+use shardlab_runtime::client::Outcome;
+use shardlab_runtime::client::metrics::CompletedOp;
+use shardlab_runtime::lab::{Alert, MetricsCollector};
+use shardlab_runtime::metric::CommonMetrics;
+use shardlab_storage::Key;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct MigrationRecord {
+    pub shard: ShardId,
+    pub epoch: u32,
+    pub from: GroupId,
+    pub to: GroupId,
+    pub decided_at: Time,
+    /// When the source stopped serving.
+    pub stopped_at: Option<Time>,
+    /// When the target started serving.
+    pub started_at: Option<Time>,
+    pub deleted_at: Option<Time>,
+    pub keys: u64,
+    /// Bytes committed to the target's log.
+    pub bytes: u64,
+    /// When the source committed the abort.
+    pub cancelled_at: Option<Time>,
+    pub is_verified: bool,
+    pub checksum_failures: u64,
+    pub progress: MigrationProgress,
+    /// Longest client wait per key.
+    pub key_waits: BTreeMap<Key, Duration>,
+}
+
+impl MigrationRecord {
+    #[must_use]
+    pub fn downtime(&self, now: Time) -> Duration {
+        let Some(stopped_at) = self.stopped_at else { return Duration::ZERO };
+        self.started_at.or(self.cancelled_at).unwrap_or(now).since(stopped_at)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct AppliedIndexes(BTreeMap<GroupId, Index>);
+
+impl AppliedIndexes {
+    /// Returns true for the first replica to apply `index`.
+    pub fn advance(&mut self, group: GroupId, index: Index) -> bool {
+        let upto = self.0.entry(group).or_default();
+        let is_new = index > *upto;
+        *upto = (*upto).max(index);
+        is_new
+    }
+}
+
+/// A group's state according to its most advanced replica.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct GroupStatus {
+    pub epoch: u32,
+    pub serving: BTreeMap<ShardId, ()>,
+    pub awaiting: Vec<ShardId>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct ShardMetrics {
+    applied: AppliedIndexes,
+    pub configurations: Vec<(Time, Rc<Configuration>)>,
+    /// In decision order.
+    pub moves: Vec<MigrationRecord>,
+    pub groups: Rc<BTreeMap<GroupId, GroupStatus>>,
+    leaders: BTreeMap<GroupId, (Term, NodeId)>,
+    /// Targets of requested leadership transfers.
+    pending_transfers: BTreeMap<GroupId, NodeId>,
+    leader_moves: u64,
+    paused: Vec<NodeId>,
+    /// Groups whose leader is unreachable.
+    partitioned: Vec<GroupId>,
+    /// Set when `partitioned` must be recomputed.
+    pub(super) has_new_leader: bool,
+    outages: OutageTracker,
+    monitor: HealthMonitor,
+    /// Requests for shards that the group did not serve.
+    pub rejected: u64,
+    /// Keys blocked by a migration: start of the wait, shard and epoch.
+    waiting: BTreeMap<Key, (Time, (ShardId, u32))>,
+    pub heat: HeatSeries,
+    /// Used only under range sharding.
+    pub key_heat: HeatSeries<Rc<str>>,
+    pub migration_control: MigrationControl,
+    pub hold_reasons: Rc<[HoldReason]>,
+    has_planner: bool,
+    pub features: StoreFeatures,
+    /// Replicas not yet deleted from drained nodes.
+    pub draining: Vec<(GroupId, NodeId)>,
+    forwarded: u64,
+    /// Versions dropped by GC.
+    collected: u64,
+    too_old: u64,
+    pub locks: locks::LockMetrics,
+    /// CPU time not attributable to a key.
+    pub overhead: Duration,
+    /// Duration and trace event.
+    longest_downtime: Option<(Duration, u32)>,
+}
+
+/// Synthetic node ID that represents a group in the ledger.
+#[must_use]
+pub fn ledger_id(group: GroupId) -> NodeId {
+    NodeId((u32::MAX / 2).saturating_add(group.0))
+}
+
+impl ShardMetrics {
+    #[must_use]
+    pub fn latest_config(&self) -> Option<&Configuration> {
+        self.configurations.last().map(|(_, it)| &**it)
+    }
+
+    /// Shards that no group with a reachable leader serves.
+    pub fn unserved(&self) -> impl Iterator<Item = ShardId> + '_ {
+        let served = move |shard: &ShardId| {
+            let mut led = self.groups.iter().filter(|(group, _)| self.has_leader(**group));
+            led.any(|(_, it)| {
+                it.serving.contains_key(shard) || self.serves_before_split(it, *shard)
+            })
+        };
+        let shards = self.latest_config().into_iter().flat_map(Configuration::shards);
+        shards.filter(move |shard| !served(shard))
+    }
+
+    pub fn completed_migrations(&self) -> impl Iterator<Item = &MigrationRecord> + Clone {
+        self.moves.iter().filter(|it| it.started_at.is_some())
+    }
+
+    #[must_use]
+    pub fn readings(&self, now: Time) -> Rc<Vec<GaugeSample>> {
+        let Some(last) = self.latest_config().filter(|_| self.monitor.is_due(now)) else {
+            return self.monitor.readings.clone();
+        };
+        let mut monitor = self.monitor.clone();
+        monitor.sample_until(&last.groups, self.migration_control.rate_limit.is_some(), now);
+        monitor.readings
+    }
+
+    /// Call before recording an event, so that it falls in the right second.
+    fn read_gauges(&mut self, now: Time) {
+        if let Some((_, last)) = self.configurations.last() {
+            self.monitor.sample_until(
+                &last.groups,
+                self.migration_control.rate_limit.is_some(),
+                now,
+            );
+        }
+    }
+
+    fn group_mut(&mut self, group: GroupId) -> &mut GroupStatus {
+        Rc::make_mut(&mut self.groups).entry(group).or_default()
+    }
+
+    fn migration_mut(&mut self, shard: ShardId, epoch: u32) -> Option<&mut MigrationRecord> {
+        self.moves.iter_mut().rev().find(|it| (it.shard, it.epoch) == (shard, epoch))
+    }
+
+    fn on_configured(
+        &mut self,
+        next: &Rc<Configuration>,
+        at: Time,
+        seq: u32,
+        common: &mut CommonMetrics,
+    ) {
+        let move_epoch = |shard| Some(self.moves.iter().rev().find(|it| it.shard == shard)?.epoch);
+        self.migration_control.apply(next, move_epoch);
+        if let Some(last) = self.latest_config() {
+            let moves = last.moves(next);
+            for (shard, from, to) in moves {
+                let (Some(from), Some(to)) = (from, to) else { continue };
+                let epoch = next.epoch;
+                let (stopped_at, started_at, deleted_at, keys, bytes) = (None, None, None, 0, 0);
+                let waits = BTreeMap::new();
+                let decided_at = at;
+                self.moves.push(MigrationRecord {
+                    shard,
+                    epoch,
+                    from,
+                    to,
+                    decided_at,
+                    stopped_at,
+                    started_at,
+                    deleted_at,
+                    keys,
+                    bytes,
+                    cancelled_at: None,
+                    is_verified: false,
+                    checksum_failures: 0,
+                    progress: MigrationProgress::default(),
+                    key_waits: waits,
+                });
+            }
+        }
+        if let ConfigChange::MoveReplica(group, [from, _], MoveCause::Drained) = next.reason {
+            self.draining.push((group, from));
+        }
+        self.draining.retain(|(group, from)| {
+            next.group(*group).is_some_and(|it| !it.machines.contains(from))
+        });
+        self.hold_reasons = Rc::default();
+        self.configurations.push((at, next.clone()));
+        common.last_rebalance_seq = Some(seq);
+    }
+
+    fn on_bootstrapped(
+        &mut self,
+        bootstrap: &GroupBootstrap,
+        at: Time,
+        common: &mut CommonMetrics,
+    ) {
+        self.features = bootstrap.features;
+        let group = ledger_id(bootstrap.group);
+        common.ledger.set_running(group, true, at);
+        let status = self.group_mut(bootstrap.group);
+        status.epoch = bootstrap.initial_config.epoch;
+        for (shard, _) in &bootstrap.shards {
+            status.serving.insert(*shard, ());
+        }
+        for (_, data) in &bootstrap.shards {
+            self.outages.register_keys(data.items().map(|item| item.key.clone()));
+            for item in data.items() {
+                common.ledger.record_replica(group, item, at);
+                common.ledger.drop_key(bootstrap.preload_node, &item.key, at);
+            }
+        }
+    }
+
+    fn on_adopted(&mut self, group: GroupId, adoption: &ConfigTransition, at: Time) {
+        let epoch = adoption.configuration.epoch;
+        let status = self.group_mut(group);
+        status.epoch = epoch;
+        status.awaiting = adoption.awaited.iter().map(|(shard, _)| *shard).collect();
+        for shard in &adoption.stopped {
+            status.serving.remove(shard);
+        }
+        for shard in &adoption.started {
+            status.serving.insert(*shard, ());
+        }
+        for shard in &adoption.stopped {
+            if let Some(it) = self.migration_mut(*shard, epoch) {
+                it.stopped_at = Some(at);
+            }
+        }
+    }
+
+    /// Keys enter the ledger only once the target serves the shard.
+    fn on_chunk(&mut self, chunk: &MigrationChunk, at: Time, common: &mut CommonMetrics) {
+        self.monitor.record_copy(chunk.bytes());
+        let Some(it) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
+        it.keys = chunk.total_keys;
+        it.bytes += chunk.bytes();
+        it.progress.add(chunk, at);
+        it.is_verified |= chunk.checksum.is_some();
+        if it.started_at.is_none() {
+            return;
+        }
+        for item in chunk.items.iter() {
+            common.ledger.record_replica(ledger_id(chunk.to), item, at);
+        }
+        let has = |key: &Key| chunk.items.iter().any(|item| item.key == *key);
+        let migration = (chunk.shard, chunk.epoch);
+        self.end_waits(migration, at, |key| {
+            chunk.is_final || chunk.requested_key.as_ref() == Some(key) || has(key)
+        });
+    }
+
+    fn on_checksum_mismatch(&mut self, chunk: &MigrationChunk) {
+        self.monitor.record_copy(chunk.bytes());
+        let Some(it) = self.migration_mut(chunk.shard, chunk.epoch) else { return };
+        it.bytes += chunk.bytes();
+        it.checksum_failures += 1;
+        it.progress = MigrationProgress::default();
+    }
+
+    fn begin_wait(&mut self, shard: ShardId, key: &Key, is_held: bool, at: Time) {
+        let last = self.moves.iter().rev().find(|it| it.shard == shard && it.stopped_at.is_some());
+        if let Some(it) = last.filter(|it| is_held || it.started_at.is_none()) {
+            let migration = (shard, it.epoch);
+            self.waiting.entry(key.clone()).or_insert((at, migration));
+        }
+    }
+
+    fn on_write_paused(&mut self, shard: ShardId, key: &Key, at: Time) {
+        let last = self.moves.iter().rev().find(|it| it.shard == shard);
+        if let Some(it) = last.filter(|it| it.started_at.is_none()) {
+            let migration = (shard, it.epoch);
+            self.waiting.entry(key.clone()).or_insert((at, migration));
+        }
+    }
+
+    fn longest_open_wait(&self, now: Time) -> Duration {
+        let mut longest = Duration::ZERO;
+        for it in self.moves.iter().filter(|it| it.deleted_at.is_none() && !it.progress.is_complete)
+        {
+            let pending =
+                self.waiting.values().filter(|(_, migration)| *migration == (it.shard, it.epoch));
+            longest = pending.map(|(since, _)| now.since(*since)).fold(longest, Duration::max);
+        }
+        longest
+    }
+
+    /// Ends the wait of a key that was written before the cutover after all.
+    fn on_written(&mut self, key: &Key, at: Time) {
+        if let Some((_, migration)) = self.waiting.get(key).copied() {
+            self.end_waits(migration, at, |other| other == key);
+        }
+    }
+
+    fn end_waits(&mut self, migration: (ShardId, u32), at: Time, has: impl Fn(&Key) -> bool) {
+        let mut ended = Vec::new();
+        self.waiting.retain(|key, (since, of)| {
+            let ends = *of == migration && has(key);
+            if ends {
+                ended.push((key.clone(), at.since(*since)));
+            }
+            !ends
+        });
+        let Some(it) = self.migration_mut(migration.0, migration.1) else { return };
+        for (key, span) in ended {
+            let longest = it.key_waits.entry(key).or_default();
+            *longest = span.max(*longest);
+        }
+    }
+
+    fn on_installed(
+        &mut self,
+        it: &InstalledShard,
+        at: Time,
+        seq: u32,
+        common: &mut CommonMetrics,
+    ) {
+        let InstalledShard { chunk, data, .. } = it;
+        let status = self.group_mut(chunk.to);
+        status.serving.insert(chunk.shard, ());
+        status.awaiting.retain(|shard| *shard != chunk.shard);
+        for item in data.items() {
+            common.ledger.record_replica(ledger_id(chunk.to), item, at);
+        }
+        if let Some(it) = self.migration_mut(chunk.shard, chunk.epoch) {
+            it.started_at = Some(at);
+            let downtime = it.downtime(at);
+            if self.longest_downtime.is_none_or(|(longest, _)| downtime > longest) {
+                self.longest_downtime = Some((downtime, seq));
+            }
+        }
+        self.on_chunk(chunk, at, common);
+    }
+
+    /// Cancels both the migration and its return move, which has nothing to copy.
+    fn on_aborted(
+        &mut self,
+        group: GroupId,
+        (shard, epoch): (ShardId, u32),
+        starts: bool,
+        at: Time,
+    ) {
+        let status = self.group_mut(group);
+        if starts {
+            status.serving.insert(shard, ());
+            status.awaiting.retain(|other| *other != shard);
+        }
+        let both = self.moves.iter_mut().filter(|it| it.shard == shard && it.epoch >= epoch);
+        for it in both.take(2) {
+            (it.cancelled_at, it.deleted_at) = (Some(at), Some(at));
+        }
+        self.end_waits((shard, epoch), at, |_| true);
+    }
+
+    fn on_released(
+        &mut self,
+        outgoing: &OutgoingShard,
+        stops: bool,
+        at: Time,
+        common: &mut CommonMetrics,
+    ) {
+        if stops {
+            self.group_mut(outgoing.from).serving.remove(&outgoing.shard);
+        }
+        for item in outgoing.data.items().filter(|item| !self.has_reacquired(outgoing, &item.key)) {
+            common.ledger.drop_key(ledger_id(outgoing.from), &item.key, at);
+        }
+        if let Some(it) = self.migration_mut(outgoing.shard, outgoing.epoch) {
+            it.deleted_at = Some(at);
+        }
+    }
+}
+
+impl MetricsCollector for ShardMetrics {
+    type Event = ShardEvent;
+
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        event: &ShardEvent,
+        common: &mut CommonMetrics,
+    ) {
+        let (group, index, result) = match event {
+            ShardEvent::Applied { group, index, result } => (*group, *index, result),
+            ShardEvent::Rejected { shard, key, .. } => {
+                self.rejected += 1;
+                return self.begin_wait(*shard, key, false, at);
+            }
+            ShardEvent::Forwarded { shard, key, to } => {
+                self.forwarded += u64::from(to.is_some());
+                return self.begin_wait(*shard, key, false, at);
+            }
+            ShardEvent::WritePaused { shard, key, .. } => {
+                return self.on_write_paused(*shard, key, at);
+            }
+            ShardEvent::AwaitingKey { shard, key, .. } => {
+                return self.begin_wait(*shard, key, true, at);
+            }
+            ShardEvent::RoleChanged { group, role, term } => {
+                return self.on_role_change(node, (*group, *role, *term), at);
+            }
+            ShardEvent::PlannerIdle(hold_reasons) => {
+                (self.has_planner, self.hold_reasons) = (true, hold_reasons.clone());
+                return;
+            }
+            ShardEvent::LeaderTransfer(it) => {
+                self.pending_transfers.insert(it.0.region, it.0.to);
+                return;
+            }
+            ShardEvent::ReplicaRemoved(group) => {
+                return self.draining.retain(|it| *it != (*group, node));
+            }
+            ShardEvent::MigrationStarted(_) | ShardEvent::FutureRead(_) => return,
+        };
+        self.read_gauges(at);
+        self.monitor.record_apply((group, node), index);
+        if !self.applied.advance(group, index) {
+            return;
+        }
+        self.locks.record(result);
+        match result {
+            ApplyResult::Configured(next) => self.on_configured(next, at, seq, common),
+            ApplyResult::Bootstrapped(bootstrap) => self.on_bootstrapped(bootstrap, at, common),
+            ApplyResult::Executed { is_duplicate: false, shard, outcome } => {
+                self.record_operation((group, *shard), outcome, at, common);
+            }
+            ApplyResult::Read(read) => {
+                self.too_old += u64::from(read.outcome == Outcome::Refused);
+                self.record_operation((group, read.shard), &read.outcome, at, common);
+            }
+            ApplyResult::TxnStep(it) => {
+                if let Some((item, _)) = it.written() {
+                    let is_secondary = it.lock.as_ref().is_some_and(|lock| !lock.is_primary());
+                    common.implicit_ack = is_secondary.then(|| item.clone());
+                    self.record_operation(
+                        (group, it.shard),
+                        &Outcome::Written(Rc::new(item)),
+                        at,
+                        common,
+                    );
+                }
+            }
+            ApplyResult::Collected(_, count) => self.collected += count,
+            ApplyResult::NotServed(_) => self.rejected += u64::from(!self.features.forwards),
+            ApplyResult::Adopted(adoption) => self.on_adopted(group, adoption, at),
+            ApplyResult::Installed(it) => self.on_installed(it, at, seq, common),
+            ApplyResult::Copied(chunk) => self.on_chunk(chunk, at, common),
+            ApplyResult::ChecksumMismatch(chunk) => self.on_checksum_mismatch(chunk),
+            ApplyResult::OutgoingAborted(shard, epoch, starts) => {
+                self.on_aborted(group, (*shard, *epoch), *starts, at);
+            }
+            ApplyResult::IncomingAborted(shard, _) => {
+                self.group_mut(group).awaiting.retain(|other| other != shard);
+            }
+            ApplyResult::Released(outgoing, stops) => {
+                self.on_released(outgoing, *stops, at, common)
+            }
+            ApplyResult::Executed { .. }
+            | ApplyResult::Rejected(..)
+            | ApplyResult::Locked(_)
+            | ApplyResult::NoOp => {}
+        }
+        if group != CONTROLLER {
+            let bytes = common.ledger.usage(ledger_id(group)).bytes;
+            self.monitor.record_commit(
+                (group, index),
+                matches!(
+                    result,
+                    ApplyResult::Executed { .. } | ApplyResult::Read(_) | ApplyResult::TxnStep(_)
+                ),
+                bytes,
+                at,
+            );
+        }
+        debug_assert!(group != CONTROLLER || !matches!(result, ApplyResult::Adopted(_)));
+    }
+
+    fn record_completion(
+        &mut self,
+        CompletedOp { key, verb, latency: elapsed, is_answered }: &CompletedOp,
+        at: Time,
+    ) {
+        self.read_gauges(at);
+        let Some(last) = self.latest_config() else { return };
+        let (shard, by_range) = (last.shard(key), last.regions.is_some());
+        let scatters = last.needs_scatter(*verb);
+        let group = last.owner(shard).filter(|_| !scatters);
+        self.outages.record_operation(group, is_answered.then_some(*elapsed));
+        // Skip operations that never started.
+        if *is_answered || *elapsed > Duration::ZERO {
+            self.monitor.record_operation(*elapsed, scatters);
+        }
+        self.heat.record_completion(at, shard, *elapsed, *is_answered);
+        if by_range {
+            self.key_heat.record_completion(at, key.text().into(), *elapsed, *is_answered);
+        }
+    }
+
+    fn alerts(&self, now: Time) -> Vec<Alert> {
+        monitor::alerts(&self.readings(now))
+    }
+
+    fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
+        self.longest_downtime.filter(|_| name == "dark-time").map(|(_, seq)| seq)
+    }
+
+    fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
+        let is_idle = match name {
+            "dark-time" | "key-dark" => self.moves.iter().all(|it| it.stopped_at.is_none()),
+            _ => name == "shard-bytes",
+        };
+        (is_idle && self.completed_migrations().next().is_none()).then_some("no shard has moved")
+    }
+
+    fn aggregate<'m>(
+        name: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        now: Time,
+    ) -> Option<Number> {
+        let sum = |f: &dyn Fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
+        // Inapplicable metrics are absent rather than zero.
+        match name {
+            "region-count" | "region-cuts" | "region-joins"
+                if !clusters.clone().any(Self::by_range) =>
+            {
+                return None;
+            }
+            "verified-moves" | "bad-copies"
+                if !clusters
+                    .clone()
+                    .flat_map(|m| &m.moves)
+                    .any(|it| it.is_verified || it.checksum_failures > 0) =>
+            {
+                return None;
+            }
+            "group-count" | "leader-moves" | "replica-moves"
+                if !clusters.clone().any(|m| m.features.group_per_shard) =>
+            {
+                return None;
+            }
+            "forwarded" if !clusters.clone().any(|m| m.features.forwards) => return None,
+            "collected-versions" | "too-old"
+                if clusters.clone().all(|m| m.features.version_retention.is_none()) =>
+            {
+                return None;
+            }
+            "group-load" if !clusters.clone().any(Self::is_auto_balanced) => return None,
+            _ => {}
+        }
+        Some(match name {
+            "configurations" => Number::count(sum(&|m| m.configurations.len() as u64)),
+            "shard-moves" => Number::count(sum(&|m| m.completed_migrations().count() as u64)),
+            "cancelled-moves" => {
+                let is_cancelled = |it: &&MigrationRecord| it.cancelled_at.is_some();
+                // Each cancellation marks a migration and its return move.
+                Number::count(sum(&|m| m.moves.iter().filter(is_cancelled).count() as u64 / 2))
+            }
+            "verified-moves" => Number::count(sum(&|m| {
+                m.completed_migrations().filter(|it| it.is_verified).count() as u64
+            })),
+            "bad-copies" => {
+                Number::count(sum(&|m| m.moves.iter().map(|it| it.checksum_failures).sum()))
+            }
+            "shard-bytes" => {
+                Number::bytes(sum(&|m| m.completed_migrations().map(|it| it.bytes).sum()))
+            }
+            "dark-time" => {
+                let downtime =
+                    clusters.clone().flat_map(|m| m.moves.iter().map(|it| it.downtime(now).0));
+                Number::time(downtime.max().unwrap_or(0))
+            }
+            "key-dark" => {
+                let moves = clusters.clone().flat_map(|m| m.moves.iter());
+                let waits = moves.flat_map(|it| it.key_waits.values().map(|span| span.0));
+                let open = clusters.clone().map(|m| m.longest_open_wait(now).0);
+                Number::time(waits.chain(open).max().unwrap_or(0))
+            }
+            "turned-away" => Number::count(sum(&|m| m.rejected)),
+            "forwarded" => Number::count(sum(&|m| m.forwarded)),
+            "collected-versions" => Number::count(sum(&|m| m.collected)),
+            "too-old" => Number::count(sum(&|m| m.too_old)),
+            "write-outage" => {
+                let longest = clusters.clone().map(|m| m.outages.longest(now).0);
+                Number::time(longest.max().unwrap_or(0))
+            }
+            "keys-hit" => {
+                let shares = clusters.clone().map(|m| m.outages.affected_share(now));
+                Number::share(shares.max().unwrap_or(0))
+            }
+            "hit-directly" | "hit-indirectly" => {
+                let hit = sum(&|m| m.outages.degraded_ops[usize::from(name == "hit-indirectly")]);
+                Number::share(fraction_millionths(hit, sum(&|m| m.outages.operations).max(1)))
+            }
+            "alerts" => Number::count(sum(&|m| {
+                m.alerts(now).iter().filter(|it| !it.is_resolved).count() as u64
+            })),
+            "unserved" => Number::count(sum(&|m| m.unserved().count() as u64)),
+            "region-count" => Number::count(sum(&|m| {
+                m.latest_config().map_or(0, |it| it.shards().count()) as u64
+            })),
+            "group-count" => {
+                Number::count(sum(&|m| m.latest_config().map_or(0, |it| it.groups.len()) as u64))
+            }
+            "leader-moves" => Number::count(sum(&|m| m.leader_moves)),
+            "replica-moves" => Number::count(sum(&Self::replica_moves)),
+            "region-cuts" => Number::count(sum(&|m| m.split_merge_counts().0)),
+            "region-joins" => Number::count(sum(&|m| m.split_merge_counts().1)),
+            "group-load" => {
+                Number::ratio(clusters.clone().map(|m| m.group_load(now)).max().unwrap_or(0))
+            }
+            _ => {
+                let Some(at) = GAUGES.iter().position(|it| it.metric == name) else {
+                    return locks::LockMetrics::metric(
+                        name,
+                        &mut clusters.clone().map(|m| &m.locks),
+                    );
+                };
+                let peak = |m: &Self| m.readings(now).iter().map(|it| it.values[at]).max();
+                (GAUGES[at].to_number)(clusters.clone().filter_map(peak).max()?)
+            }
+        })
+    }
+}

@@ -1,0 +1,102 @@
+//! Tracks group leadership from role changes and faults.
+
+use super::ShardMetrics;
+use crate::{Config, Process};
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, Time};
+use shardlab_raft::host::GroupId;
+use shardlab_raft::{Role, Term};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_sim::Fault;
+use shardlab_storage::Key;
+
+impl ShardMetrics {
+    pub(super) fn on_role_change(
+        &mut self,
+        node: NodeId,
+        (group, role, term): (GroupId, Role, Term),
+        at: Time,
+    ) {
+        let known = self.leaders.get(&group).copied();
+        if role == Role::Leader {
+            if known.is_none_or(|(last, _)| last < term) {
+                self.leaders.insert(group, (term, node));
+                self.has_new_leader = true;
+                self.outages.end(group, at);
+                self.leader_moves += u64::from(self.pending_transfers.remove(&group) == Some(node));
+            }
+        } else if known.is_some_and(|(_, leader)| leader == node) {
+            self.leaders.remove(&group);
+            self.begin_outage(group, at);
+        }
+    }
+
+    fn begin_outage(&mut self, group: GroupId, at: Time) {
+        let Some(status) = self.groups.get(&group).filter(|it| it.serving.keys().next().is_some())
+        else {
+            return;
+        };
+        let known = self.configurations.get((status.epoch as usize).wrapping_sub(1));
+        let has = |key: &Key| {
+            known.is_some_and(|(_, known)| status.serving.contains_key(&known.shard(key)))
+        };
+        self.outages.begin(group, has, at);
+    }
+
+    /// A leader partitioned from its quorum or from all clients counts as absent.
+    #[cold]
+    pub fn update_partitions(&mut self, cluster: &ClusterView<'_, Process>) {
+        let mut partitioned = Vec::new();
+        for (group, (_, leader)) in self.leaders.iter().filter(|_| cluster.has_partitions()) {
+            let is_unreachable =
+                |node: &NodeId| node != leader && cluster.are_partitioned(*leader, *node);
+            // A removed group serves until its shards have migrated.
+            let known = self.configurations.iter().rev().find_map(|(_, it)| it.group(*group));
+            let lacks_quorum = known.is_some_and(|it| {
+                2 * it.machines.iter().filter(|it| is_unreachable(it)).count() >= it.machines.len()
+            });
+            let is_client = |it: &NodeId| matches!(cluster.config(*it), Some(Config::Client(_)));
+            let mut clients = cluster.nodes().filter(is_client).peekable();
+            if lacks_quorum || clients.peek().is_some() && clients.all(|it| is_unreachable(&it)) {
+                partitioned.push(*group);
+            }
+        }
+        for group in &partitioned {
+            self.begin_outage(*group, cluster.now());
+        }
+        for group in core::mem::replace(&mut self.partitioned, partitioned) {
+            if self.has_leader(group) {
+                self.outages.end(group, cluster.now());
+            }
+        }
+    }
+
+    /// True if the leader is running and reachable.
+    pub(super) fn has_leader(&self, group: GroupId) -> bool {
+        let is_running =
+            self.leaders.get(&group).is_some_and(|(_, node)| !self.paused.contains(node));
+        is_running && !self.partitioned.contains(&group)
+    }
+
+    pub fn on_fault(&mut self, node: NodeId, fault: Fault, at: Time) {
+        let led = self.leaders.iter().filter(|(_, (_, leader))| *leader == node);
+        let led: Vec<GroupId> = led.map(|(group, _)| *group).collect();
+        match fault {
+            Fault::Paused => self.paused.push(node),
+            Fault::Resumed | Fault::Crashed | Fault::Halted => {
+                self.paused.retain(|other| *other != node);
+            }
+            _ => return,
+        }
+        for group in led {
+            match fault {
+                Fault::Resumed => self.outages.end(group, at),
+                Fault::Paused => self.begin_outage(group, at),
+                _ => {
+                    self.leaders.remove(&group);
+                    self.begin_outage(group, at);
+                }
+            }
+        }
+    }
+}

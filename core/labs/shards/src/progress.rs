@@ -1,0 +1,101 @@
+//! Migration progress, throughput and estimated completion time.
+
+use super::chunk::MigrationChunk;
+use alloc::collections::VecDeque;
+use shardlab_base::{Duration, Time};
+
+/// Sliding window for the rate.
+const WINDOW: Duration = Duration::seconds(1);
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct MigrationProgress {
+    pub copied_keys: u64,
+    pub total_keys: u64,
+    pub first_round_done: bool,
+    pub is_complete: bool,
+    /// Arrival time, keys and bytes of recent chunks.
+    recent: VecDeque<(Time, u64, u64)>,
+    started_at: Option<Time>,
+}
+
+impl MigrationProgress {
+    pub fn add(&mut self, chunk: &MigrationChunk, at: Time) {
+        self.total_keys = chunk.total_keys;
+        // Only first-round chunks count towards copied keys.
+        let is_first =
+            chunk.start.from_version == 0 && !chunk.is_dual_write && chunk.requested_key.is_none();
+        let keys = if is_first { chunk.key_count() } else { 0 };
+        self.copied_keys = (self.copied_keys + keys).min(self.total_keys);
+        self.first_round_done |= is_first && chunk.end.from_version > 0;
+        self.is_complete |= chunk.is_final;
+        self.started_at = self.started_at.or(Some(at));
+        self.recent.push_back((at, keys, chunk.bytes()));
+        while self.recent.front().is_some_and(|(then, ..)| at.since(*then) > WINDOW) {
+            self.recent.pop_front();
+        }
+    }
+
+    /// Keys and bytes per second.
+    #[must_use]
+    pub fn rate(&self, now: Time) -> (u64, u64) {
+        let recent = self.recent.iter().filter(|(at, ..)| now.since(*at) <= WINDOW);
+        let (keys, bytes) = recent.fold((0, 0), |sum, it| (sum.0 + it.1, sum.1 + it.2));
+        let Some(started_at) = self.started_at else { return (0, 0) };
+        let elapsed = now.since(started_at).min(WINDOW).0.max(1);
+        (keys * 1_000_000 / elapsed, bytes * 1_000_000 / elapsed)
+    }
+
+    /// Remaining time at the current rate; `None` if stalled.
+    #[must_use]
+    pub fn eta(&self, now: Time) -> Option<Duration> {
+        let (rate, _) = self.rate(now);
+        (rate > 0).then(|| Duration((self.total_keys - self.copied_keys) * 1_000_000 / rate))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::chunk::CopyCursor;
+    use crate::configuration::ShardId;
+    use alloc::vec::Vec;
+    use shardlab_raft::host::GroupId;
+    use shardlab_storage::{Item, Key, Value, Version};
+
+    #[test]
+    fn estimates_remaining_time() {
+        let item = |at: u64| Item {
+            key: Key::new(&alloc::format!("k{at}")),
+            version: Version(at),
+            value: Value::Text("v".into()),
+        };
+        let items: Vec<Item> = (0..10).map(item).collect();
+        let (from, to) = (GroupId(1), GroupId(2));
+        let chunk = MigrationChunk {
+            shard: ShardId(0),
+            epoch: 2,
+            from,
+            to,
+            start: CopyCursor::default(),
+            end: CopyCursor::default(),
+            items: items.into(),
+            backdated: Vec::new(),
+            clients: None,
+            handoff: None,
+            is_final: false,
+            requested_key: None,
+            total_keys: 40,
+            is_dual_write: false,
+            checksum: None,
+        };
+        let mut progress = MigrationProgress::default();
+        assert_eq!(progress.eta(Time(0)), None);
+        progress.add(&chunk, Time(1_000_000));
+        progress.add(&chunk, Time(1_500_000));
+        let now = Time(2_000_000);
+        assert_eq!((progress.copied_keys, progress.rate(now).0), (20, 20));
+        assert_eq!(progress.eta(now), Some(Duration::seconds(1)));
+        // Stalled.
+        assert_eq!(progress.eta(Time(9_000_000)), None);
+    }
+}

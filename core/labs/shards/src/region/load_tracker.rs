@@ -1,0 +1,101 @@
+//! Per-region request rate, with key sampling while the region is hot.
+
+use super::split::{SplitDecision, SplitFinder};
+use alloc::rc::Rc;
+use shardlab_base::{Duration, Rng, Time};
+
+const SECOND: Duration = Duration::seconds(1);
+const HISTORY_SECONDS: usize = 4;
+const MIN_SAMPLE_AGE: Duration = Duration::seconds(2);
+
+#[derive(Clone, Debug)]
+pub struct LoadTracker {
+    /// Start of the current second.
+    since: Time,
+    count: u64,
+    /// Counts of previous seconds, newest first.
+    history: [Option<u64>; HISTORY_SECONDS],
+    sample: Option<(Time, SplitFinder<Rc<str>>)>,
+}
+
+impl LoadTracker {
+    #[must_use]
+    pub fn new(now: Time) -> Self {
+        Self { since: now, count: 0, history: [None; HISTORY_SECONDS], sample: None }
+    }
+
+    /// Closes elapsed seconds. Sampling runs while the rate is at least `threshold`.
+    pub fn roll(&mut self, now: Time, threshold: u64) {
+        while now.since(self.since) >= SECOND {
+            self.history.rotate_right(1);
+            self.history[0] = Some(core::mem::take(&mut self.count));
+            self.since += SECOND;
+            if now.since(self.since) > Duration(SECOND.0 * HISTORY_SECONDS as u64) {
+                *self = Self { history: [Some(0); HISTORY_SECONDS], ..Self::new(now) };
+            }
+            match self.history[0] {
+                Some(count) if count >= threshold => {
+                    self.sample.get_or_insert_with(|| (now, SplitFinder::default()));
+                }
+                _ => self.sample = None,
+            }
+        }
+    }
+
+    pub fn record(&mut self, key: &Rc<str>, now: Time, threshold: u64, rng: &mut Rng) {
+        self.roll(now, threshold);
+        self.count += 1;
+        if let Some((_, sample)) = &mut self.sample {
+            sample.record(key, rng);
+        }
+    }
+
+    /// Recent mean and peak operations per second; `None` during the first second.
+    #[must_use]
+    pub fn rate(&self) -> Option<(u64, u64)> {
+        let known = || self.history.iter().flatten();
+        let peak = known().max()?;
+        Some((known().sum::<u64>() / known().count().max(1) as u64, *peak))
+    }
+
+    #[must_use]
+    pub fn split_decision(&self, now: Time) -> SplitDecision<Rc<str>> {
+        match &self.sample {
+            Some((since, sample)) if now.since(*since) >= MIN_SAMPLE_AGE => sample.decision(),
+            _ => SplitDecision::InsufficientData,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hot_region_yields_split_key() {
+        let (mut tracker, mut rng) = (LoadTracker::new(Time(0)), Rng::derive(1, 1));
+        let keys: [Rc<str>; 4] = ["a", "b", "c", "d"].map(Rc::from);
+        let mut work = |tracker: &mut LoadTracker, from: u64, upto: u64| {
+            for at in from * 100..upto * 100 {
+                let key = &keys[rng.below(4) as usize];
+                tracker.record(key, Time(at * 10_000), 100, &mut rng.clone());
+                rng.next_u64();
+            }
+        };
+        work(&mut tracker, 0, 1);
+        assert_eq!(tracker.rate(), None);
+        work(&mut tracker, 1, 3);
+        assert_eq!(
+            (tracker.rate(), tracker.split_decision(Time(2_900_000))),
+            (Some((100, 100)), SplitDecision::InsufficientData)
+        );
+        work(&mut tracker, 3, 5);
+        assert_eq!(tracker.split_decision(Time(5_000_000)), SplitDecision::SplitAt("c".into()));
+        // After a long idle period.
+        tracker.roll(Time(60_000_000), 100);
+        assert_eq!(
+            (tracker.rate(), tracker.split_decision(Time(60_000_000))),
+            (Some((0, 0)), SplitDecision::InsufficientData)
+        );
+    }
+}

@@ -1,0 +1,257 @@
+//! One Raft group per region, with a placement driver for leaders and replicas, as in TiKV and
+//! CockroachDB.
+//!
+//! After a split a new group joins and receives one half; after a merge the empty group leaves. An
+//! overloaded node sheds leadership first, then replicas.
+//!
+//! Unlike in those systems, a split copies data: the new group starts on lightly loaded nodes,
+//! which reuses the separately tested split and migration protocols.
+
+use super::balance::{BalanceRules, BalanceStep, LoadStats, NoMove, RegionLoad, balance_where};
+use super::plan::{HoldReason, ShardSummary, THRESHOLD};
+use crate::configuration::{Configuration, ReplicaGroup};
+use crate::controller::{Controller, ControllerCommand, GroupSelector, MAX_GROUPS};
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use serde::{Deserialize, Serialize};
+use shardlab_base::NodeId;
+use shardlab_raft::host::GroupId;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MoveCause {
+    Load(LoadStats),
+    NodeDown,
+    Drained,
+    /// The replica needlessly shares a region or rack with a peer.
+    SharedDomain,
+}
+
+/// `NodeDown` hashes as zero load, to keep trace hashes stable.
+impl Hash for MoveCause {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        match self {
+            Self::Load(stats) => stats.hash(state),
+            Self::NodeDown => LoadStats::default().hash(state),
+            Self::Drained => state.write_u8(0),
+            Self::SharedDomain => state.write_u8(1),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PlacementAction {
+    Command(ControllerCommand),
+    TransferLeader(BalanceStep<GroupId, NodeId>, MoveCause),
+    Hold(HoldReason),
+}
+
+#[derive(Clone, Copy)]
+pub struct NodeHealth<'h> {
+    /// A group's leader, if recently reported at the latest epoch.
+    pub leader: &'h dyn Fn(GroupId) -> Option<NodeId>,
+    /// True if the group last reported no migration in progress.
+    pub is_settled: &'h dyn Fn(GroupId) -> bool,
+    /// Responsive nodes that are not drained.
+    pub live: &'h [NodeId],
+    pub is_down: &'h dyn Fn(NodeId) -> bool,
+    /// A node that recently failed to take over leadership.
+    pub excluded: Option<NodeId>,
+}
+
+/// Returns `None` while waiting for reports or joining groups.
+#[must_use]
+pub fn next_action(
+    controller: &Controller,
+    shards: &[ShardSummary],
+    health: &NodeHealth<'_>,
+) -> Option<PlacementAction> {
+    let config = controller.last()?;
+    if let Some(command) = config.groups.iter().find_map(|group| repair(config, group, health)) {
+        return Some(PlacementAction::Command(command));
+    }
+    let drains = || config.groups.iter().filter_map(|group| drain(config, group, health));
+    if let Some(next) = drains().find(|next| !matches!(next, PlacementAction::Hold(_))) {
+        return Some(next);
+    }
+    let all_reported =
+        shards.len() == config.shards().count() && shards.iter().all(|it| it.report.load.is_some());
+    if !all_reported || config.groups.iter().any(|group| group.capacity == 0) {
+        return None;
+    }
+    let shards_of = |group: GroupId| shards.iter().filter(move |it| it.group == group);
+    let second = config.groups.iter().find_map(|group| shards_of(group.id).nth(1));
+    let empty = config.groups.iter().find(|group| shards_of(group.id).next().is_none());
+    let command = match (second, empty) {
+        (Some(it), Some(empty)) if (health.leader)(empty.id).is_some() => {
+            Some(ControllerCommand::Move(it.report.shard, empty.id))
+        }
+        (_, Some(empty)) => Some(ControllerCommand::Leave(GroupSelector::Group(empty.id))),
+        (Some(_), None) => add_group(controller, config, health.live),
+        (None, None) => None,
+    };
+    if let Some(command) = command {
+        return Some(PlacementAction::Command(command));
+    }
+    if let Some(command) = config.groups.iter().find_map(|group| diversify(config, group, health)) {
+        return Some(PlacementAction::Command(command));
+    }
+    if let Some(crowded) = drains().next() {
+        return Some(crowded);
+    }
+    balance_nodes(config, health, &|group| {
+        shards_of(group).filter_map(|it| it.report.load).map(|it| it.0).sum()
+    })
+}
+
+/// Moves a replica off a down node, or removes the group if it has not started.
+fn repair(
+    config: &Configuration,
+    group: &ReplicaGroup,
+    health: &NodeHealth<'_>,
+) -> Option<ControllerCommand> {
+    let from = group.machines.iter().copied().find(|it| (health.is_down)(*it))?;
+    if group.capacity == 0 {
+        return Some(ControllerCommand::Leave(GroupSelector::Group(group.id)));
+    }
+    // A membership change needs a leader.
+    (health.leader)(group.id)?;
+    Some(ControllerCommand::MoveReplica(
+        group.id,
+        [from, replacement_node(config, group, from, health)?],
+        MoveCause::NodeDown,
+    ))
+}
+
+/// Prefers domain diversity, then the fewest replicas.
+fn replacement_node(
+    config: &Configuration,
+    group: &ReplicaGroup,
+    from: NodeId,
+    health: &NodeHealth<'_>,
+) -> Option<NodeId> {
+    let rank = |to: &NodeId| {
+        let replicas = config.groups.iter().filter(|it| it.machines.contains(to)).count();
+        (config.topology.zones.colocation_after_move(&group.machines, from, *to), replicas)
+    };
+    health.live.iter().copied().filter(|it| !group.machines.contains(it)).min_by_key(rank)
+}
+
+/// Moves a replica off a drained node, transferring leadership first to avoid an election timeout.
+fn drain(
+    config: &Configuration,
+    group: &ReplicaGroup,
+    health: &NodeHealth<'_>,
+) -> Option<PlacementAction> {
+    let from = group.machines.iter().copied().find(|it| config.topology.is_drained(*it))?;
+    if group.capacity == 0 || !(health.is_settled)(group.id) {
+        return None;
+    }
+    let can_lead = |it: &NodeId| health.live.contains(it) && Some(*it) != health.excluded;
+    if (health.leader)(group.id)? == from
+        && let Some(to) = group.machines.iter().copied().find(can_lead)
+    {
+        let step = BalanceStep { region: group.id, from, to, moves_data: false };
+        return Some(PlacementAction::TransferLeader(step, MoveCause::Drained));
+    }
+    Some(match replacement_node(config, group, from, health) {
+        Some(to) => PlacementAction::Command(ControllerCommand::MoveReplica(
+            group.id,
+            [from, to],
+            MoveCause::Drained,
+        )),
+        None => PlacementAction::Hold(HoldReason::DrainBlocked(group.id)),
+    })
+}
+
+/// Restores failure domain diversity once a suitable node exists.
+fn diversify(
+    config: &Configuration,
+    group: &ReplicaGroup,
+    health: &NodeHealth<'_>,
+) -> Option<ControllerCommand> {
+    group.machines.iter().find_map(|&from| {
+        let (to, colocation) = (replacement_node(config, group, from, health)?, |to| {
+            config.topology.zones.colocation_after_move(&group.machines, from, to)
+        });
+        (colocation(to) < colocation(from)).then_some(ControllerCommand::MoveReplica(
+            group.id,
+            [from, to],
+            MoveCause::SharedDomain,
+        ))
+    })
+}
+
+/// Reuses a removed group if its nodes are live.
+fn add_group(
+    controller: &Controller,
+    config: &Configuration,
+    live: &[NodeId],
+) -> Option<ControllerCommand> {
+    let is_free = |id: &GroupId| {
+        let is_live = |group: &ReplicaGroup| group.machines.iter().all(|it| live.contains(it));
+        config.group(*id).is_none() && controller.group(*id).is_none_or(is_live)
+    };
+    let which = GroupSelector::Group((1..=MAX_GROUPS as u32).map(GroupId).find(is_free)?);
+    let replicas = config.groups.first()?.machines.len();
+    (live.len() >= replicas).then(|| ControllerCommand::Join {
+        selector: which,
+        capacity: 100,
+        replicas: replicas as u32,
+        machines: live.into(),
+        zones: config.topology.zones.clone(),
+    })
+}
+
+/// Balances leader load, then replica load. Reads go through the log, so every replica carries the
+/// full load.
+fn balance_nodes(
+    config: &Configuration,
+    health: &NodeHealth<'_>,
+    load: &dyn Fn(GroupId) -> u64,
+) -> Option<PlacementAction> {
+    let machines: Vec<NodeId> =
+        health.live.iter().copied().filter(|it| Some(*it) != health.excluded).collect();
+    let zones = &config.topology.zones;
+    // Never trade domain diversity for balance.
+    let keeps_diversity = |BalanceStep { region, from, to, .. }: BalanceStep<GroupId, NodeId>| {
+        let colocation =
+            |group: &ReplicaGroup, to| zones.colocation_after_move(&group.machines, from, to);
+        config.group(region).is_some_and(|group| colocation(group, to) <= colocation(group, from))
+    };
+    let mut is_even = true;
+    for of_leaders in [true, false] {
+        let region = |group: &ReplicaGroup| {
+            let (id, owner) = (group.id, (health.leader)(group.id)?);
+            let others = group.machines.iter().copied().filter(|it| *it != owner).collect();
+            let (load, shared) = if of_leaders { (load(id), 0) } else { (0, load(id)) };
+            Some(RegionLoad { id, load, replica_load: shared, owner, followers: others })
+        };
+        let regions: Vec<_> = config.groups.iter().map(region).collect::<Option<_>>()?;
+        let all: u64 = regions
+            .iter()
+            .map(|it| it.load + it.replica_load * (it.followers.len() as u64 + 1))
+            .sum();
+        let mean = all / machines.len().max(1) as u64;
+        // Ignore imbalance within sampling noise.
+        let min_gain = (mean / 4).max(2 * mean.isqrt());
+        match balance_where(
+            &regions,
+            &machines,
+            &BalanceRules { threshold: THRESHOLD, min_gain },
+            &keeps_diversity,
+        ) {
+            Ok((step, stats)) if step.moves_data => {
+                return Some(PlacementAction::Command(ControllerCommand::MoveReplica(
+                    step.region,
+                    [step.from, step.to],
+                    MoveCause::Load(stats),
+                )));
+            }
+            Ok((step, stats)) => {
+                return Some(PlacementAction::TransferLeader(step, MoveCause::Load(stats)));
+            }
+            Err(reason) => is_even &= matches!(reason, NoMove::Balanced(_)),
+        }
+    }
+    Some(PlacementAction::Hold(HoldReason::NodeBalance(is_even)))
+}

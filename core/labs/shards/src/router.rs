@@ -1,0 +1,549 @@
+//! Client routing: key to shard to group to leader.
+//!
+//! On rejection the client refreshes its cached configuration and retries with the same sequence
+//! number, so the request executes once wherever the shard is. It follows hints to a previous owner
+//! that still serves the shard (`routing_hint`), and falls back to the previous owner it knew if
+//! the current one is down.
+
+mod txn;
+
+pub use self::txn::{OneOrTwo, is_supported_txn};
+use super::breaker::CircuitBreaker;
+use super::configuration::{Configuration, ReplicaGroup, ShardId};
+use super::data::{ClientId, ClientRequest, MvccTimestamp};
+use super::machine::{Process, ProcessContext};
+use super::message::{Message, Request, ShardEvent, Timer};
+use super::routing_hint::{Rejections, RoutingHint};
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use shardlab_base::{Duration, NodeId, Rng, Time};
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::client::workload::Workload;
+use shardlab_runtime::client::{
+    self, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router,
+    ScanCursor, ValueCache,
+};
+use shardlab_storage::Key;
+
+pub type ClientConfig = client::Config<RouterConfig>;
+
+#[derive(Clone, Debug)]
+pub struct RouterConfig {
+    pub controllers: Rc<[NodeId]>,
+    pub initial_config: Rc<Configuration>,
+    pub breaker_threshold: Option<u32>,
+    pub read_staleness: Option<Duration>,
+    /// Workload puts per million that become two-key transactions.
+    pub txn_ppm: u32,
+}
+
+#[derive(Clone, Debug)]
+pub struct ShardRouter {
+    store: RouterConfig,
+    client: ClientId,
+    configuration: Rc<Configuration>,
+    leaders: BTreeMap<GroupId, NodeId>,
+    /// Shards currently routed to a previous owner.
+    route_overrides: BTreeMap<ShardId, ReplicaGroup>,
+    /// The earliest owner that may still serve each reassigned shard.
+    previous_owners: Rc<BTreeMap<ShardId, ReplicaGroup>>,
+    refresh_count: usize,
+    /// Keyed by sequence number.
+    unresolved: BTreeMap<u32, txn::UnresolvedTxn>,
+    routing_hint: ValueCache,
+    breaker: CircuitBreaker,
+    timeout: Duration,
+}
+
+#[derive(Clone, Debug)]
+pub struct PendingRequest {
+    request: Rc<ClientRequest>,
+    hops: u32,
+    /// Start time or latest timeout.
+    since: Time,
+    scan: Option<Box<ScanCursor>>,
+    /// Groups with an outstanding scan request.
+    unanswered: BTreeMap<GroupId, ()>,
+    rejections: BTreeMap<ShardId, Rejections>,
+    primary_lock_ts: MvccTimestamp,
+}
+
+/// The client backs off after this many redirects.
+const MAX_REDIRECTS: u32 = 3;
+const RETRY_BACKOFF: Duration = Duration::millis(10);
+
+impl ShardRouter {
+    #[must_use]
+    pub fn configuration(&self) -> &Configuration {
+        &self.configuration
+    }
+
+    fn refresh_config(&mut self, ctx: &mut ProcessContext<'_>) {
+        let controllers = &self.store.controllers;
+        if controllers.is_empty() {
+            return;
+        }
+        let to = controllers[(ctx.id.index() + self.refresh_count) % controllers.len()];
+        self.refresh_count += 1;
+        let after = self.configuration.epoch;
+        ctx.send(to, Message::GetConfigurations { after, last: true });
+    }
+
+    fn serving_group(&self, shard: ShardId) -> Option<GroupId> {
+        self.route_overrides.get(&shard).map(|it| it.id).or_else(|| self.configuration.owner(shard))
+    }
+
+    fn group(&self, key: &Key) -> Option<GroupId> {
+        self.serving_group(self.configuration.shard(key))
+    }
+
+    /// Also finds removed groups that still serve a shard.
+    fn machines(&self, group: GroupId) -> Option<Rc<[NodeId]>> {
+        let overridden = || self.route_overrides.values().find(|it| it.id == group);
+        self.configuration.group(group).or_else(overridden).map(|it| it.machines.clone())
+    }
+
+    /// Records a rejection. Returns true if there is a previous owner to try.
+    fn follow_hint(
+        &mut self,
+        pending: &mut PendingRequest,
+        (epoch, hint): (u32, Rc<RoutingHint>),
+        now: Time,
+    ) -> bool {
+        let key = pending.scan.as_ref().map_or(&pending.request.operation.key, |scan| &scan.from);
+        let (shard, rejected_by) = (self.region(key).unwrap_or(hint.shard), hint.group);
+        let holder = pending.rejections.entry(shard).or_default().next_target(
+            epoch,
+            hint,
+            self.configuration.epoch,
+        );
+        let holder =
+            holder.filter(|it| self.breaker.open_groups(now).all(|unanswered| unanswered != it.id));
+        let holder = holder.filter(|it| Some(it.id) != self.configuration.owner(shard));
+        if self.previous_owners.get(&shard).is_some_and(|it| it.id == rejected_by) {
+            let previous_owners = Rc::make_mut(&mut self.previous_owners);
+            previous_owners.remove(&shard);
+            holder.into_iter().for_each(|next| drop(previous_owners.insert(shard, next.clone())));
+        }
+        match holder {
+            Some(holder) => {
+                self.route_overrides.insert(shard, holder.clone());
+                holder.id != rejected_by
+            }
+            None => {
+                self.route_overrides.remove(&shard);
+                false
+            }
+        }
+    }
+
+    fn clear_overrides(&mut self, group: GroupId) {
+        self.route_overrides.retain(|_, it| it.id != group);
+    }
+
+    fn on_timeout(&mut self, group: GroupId, now: Time) {
+        self.breaker.record_timeout(group, now);
+        self.clear_overrides(group);
+        self.fall_back(group);
+    }
+
+    /// Routes the shards of a down group to their previous owners.
+    fn fall_back(&mut self, group: GroupId) {
+        if !self.configuration.group(group).is_some_and(|it| self.breaker.is_down(it)) {
+            return;
+        }
+        for (shard, previous) in self.previous_owners.iter() {
+            if self.configuration.owner(*shard) == Some(group) {
+                self.route_overrides.entry(*shard).or_insert_with(|| previous.clone());
+            }
+        }
+    }
+
+    /// Forgets previous owners once the current owner's leader has responded.
+    fn confirm_owner(&mut self, shard: ShardId, responder: NodeId) {
+        let leader = || self.leaders.get(&self.configuration.owner(shard)?);
+        if self.previous_owners.contains_key(&shard)
+            && !self.route_overrides.contains_key(&shard)
+            && leader() == Some(&responder)
+        {
+            Rc::make_mut(&mut self.previous_owners).remove(&shard);
+        }
+    }
+
+    fn on_response(&mut self, key: &Key, responder: NodeId) {
+        let shard = self.configuration.shard(key);
+        self.serving_group(shard).into_iter().for_each(|group| self.breaker.record_success(group));
+        self.confirm_owner(shard, responder);
+    }
+
+    fn adopt(&mut self, next: Rc<Configuration>) {
+        let last = core::mem::replace(&mut self.configuration, next);
+        for shard in last.shards() {
+            let (old_owner, new_owner) = (last.owner(shard), self.configuration.owner(shard));
+            let is_kept =
+                || self.previous_owners.get(&shard).is_some_and(|it| Some(it.id) != new_owner);
+            if let Some(old_owner) = old_owner
+                .filter(|_| old_owner != new_owner && !is_kept())
+                .and_then(|it| last.group(it))
+            {
+                Rc::make_mut(&mut self.previous_owners).insert(shard, old_owner.clone());
+            }
+        }
+    }
+
+    fn region(&self, key: &Key) -> Option<ShardId> {
+        self.configuration.regions.as_ref().map(|regions| regions.region(key.text()))
+    }
+
+    /// Sends a request to the group's presumed leader.
+    fn call(&mut self, group: GroupId, call: Rc<ClientRequest>, ctx: &mut ProcessContext<'_>) {
+        let machines = self.machines(group).unwrap_or_default();
+        if machines.is_empty() {
+            return self.refresh_config(ctx);
+        }
+        let any = machines[ctx.rng.below(machines.len() as u64) as usize];
+        let to = *self.leaders.entry(group).or_insert(any);
+        ctx.send(to, Message::Request(group, call));
+    }
+
+    /// Groups still needed in this scan round, each with one missing shard.
+    fn scan_targets(&self, scan: &ScanCursor) -> BTreeMap<GroupId, ShardId> {
+        let region = self.region(&scan.from);
+        let is_wanted =
+            |shard: &ShardId| region.map_or(!scan.has_responded(shard.0.into()), |it| it == *shard);
+        let shards = self.configuration.shards().filter(is_wanted);
+        shards.filter_map(|shard| Some((self.serving_group(shard)?, shard))).collect()
+    }
+
+    fn rotate_leader(&mut self, group: GroupId) {
+        let Some(machines) = self.machines(group) else { return };
+        let now = self.leaders.get(&group);
+        let at = machines.iter().position(|it| Some(it) == now).unwrap_or(0);
+        if let Some(next) = machines.get((at + 1) % machines.len().max(1)) {
+            self.leaders.insert(group, *next);
+        }
+    }
+}
+
+impl From<ClientTimer> for Timer {
+    fn from(timer: ClientTimer) -> Self {
+        match timer {
+            ClientTimer::Next => Self::Next,
+            ClientTimer::Timeout(op) => Self::Timeout(op),
+        }
+    }
+}
+
+impl Router for ShardRouter {
+    type Process = Process;
+    type Event = ShardEvent;
+    type Config = RouterConfig;
+    type Ops = OneOrTwo<Op>;
+    type Outcomes = OneOrTwo<Outcome>;
+    type Mode = Duration;
+    type RouteState = PendingRequest;
+
+    const MAX_IN_FLIGHT: usize = 1;
+    const MAX_QUEUED: usize = 256;
+    const RESEND_TIMER: Option<Timer> = Some(Timer::Retry);
+
+    fn boot(config: &Rc<ClientConfig>, ctx: &mut ProcessContext<'_>) -> (Self, u32) {
+        let router = Self {
+            store: config.router.clone(),
+            client: ctx.rng.next_u64(),
+            configuration: config.router.initial_config.clone(),
+            leaders: BTreeMap::new(),
+            route_overrides: BTreeMap::new(),
+            previous_owners: Rc::default(),
+            refresh_count: 0,
+            unresolved: BTreeMap::new(),
+            routing_hint: ValueCache::default(),
+            breaker: CircuitBreaker::new(config.router.breaker_threshold),
+            timeout: config.timeout,
+        };
+        (router, 0)
+    }
+
+    fn client_timer(timer: Timer) -> Option<ClientTimer> {
+        match timer {
+            Timer::Next => Some(ClientTimer::Next),
+            Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
+            Timer::Raft(_) | Timer::Work | Timer::Poll | Timer::Throttle | Timer::Retry => None,
+        }
+    }
+
+    fn client_command(request: Request) -> ClientCommand<Self> {
+        match request {
+            Request::Execute(op) => ClientCommand::Execute([op].into(), None),
+            Request::Transaction(ops) => ClientCommand::Execute(OneOrTwo::Two(ops), None),
+            Request::SnapshotRead(op, staleness) => {
+                ClientCommand::Execute([op].into(), Some(staleness))
+            }
+            Request::SetWorkload(workload) => ClientCommand::SetWorkload(workload),
+            Request::Controller(..) => ClientCommand::Other,
+        }
+    }
+
+    fn generate_op(
+        &mut self,
+        (verb, key): (OpKind, Key),
+        workload: &Workload,
+        generated: &mut u64,
+        rng: &mut Rng,
+    ) -> Op {
+        self.routing_hint.generate_op((verb, key), workload, generated, rng)
+    }
+
+    fn generate_batch(
+        &mut self,
+        op: Op,
+        workload: &Workload,
+        generated: &mut u64,
+        rng: &mut Rng,
+    ) -> OneOrTwo<Op> {
+        if self.store.txn_ppm > 0 && op.verb == OpKind::Put && rng.bernoulli(self.store.txn_ppm) {
+            let key = workload.keys.key(workload.keys.sample(
+                OpKind::Put,
+                rng,
+                *generated,
+                workload.client_slot,
+            ));
+            if key != op.key {
+                return OneOrTwo::Two(Box::new([
+                    op,
+                    self.generate_op((OpKind::Put, key), workload, generated, rng),
+                ]));
+            }
+        }
+        [op].into()
+    }
+
+    fn begin(
+        &mut self,
+        op: u32,
+        ops: &OneOrTwo<Op>,
+        staleness: Option<Duration>,
+        ctx: &mut ProcessContext<'_>,
+    ) -> PendingRequest {
+        let (what, step) = self.first_step(ops, ctx);
+        let region = self.region(&what.key);
+        // All retries and scan rounds share one read timestamp.
+        let staleness = staleness.or(self.store.read_staleness).filter(|_| what.verb.is_read());
+        let at = staleness.map(|staleness| MvccTimestamp::before(ctx.wall, staleness));
+        let (scan, unanswered) = (ScanCursor::for_op(&what), BTreeMap::new());
+        PendingRequest {
+            request: Rc::new(ClientRequest {
+                client: self.client,
+                op,
+                operation: what,
+                region,
+                timestamp: at,
+                step,
+            }),
+            primary_lock_ts: MvccTimestamp(0),
+            hops: 0,
+            since: ctx.now,
+            scan,
+            unanswered,
+            rejections: BTreeMap::new(),
+        }
+    }
+
+    fn is_historical(&self, staleness: Option<&Duration>) -> bool {
+        staleness
+            .copied()
+            .or(self.store.read_staleness)
+            .is_some_and(|staleness| staleness > Duration::ZERO)
+    }
+
+    fn send(&mut self, op: u32, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
+        let at = operation.route_state.request.timestamp;
+        if let PendingRequest { scan: Some(scan), unanswered, .. } = &mut operation.route_state {
+            for (group, shard) in self.scan_targets(scan).iter() {
+                if unanswered.insert(*group, ()).is_none() {
+                    let (what, region) =
+                        (Op::scan(scan.from.clone(), scan.remaining), Some(*shard));
+                    self.call(
+                        *group,
+                        Rc::new(ClientRequest {
+                            client: self.client,
+                            op,
+                            operation: what,
+                            region,
+                            timestamp: at,
+                            step: None,
+                        }),
+                        ctx,
+                    );
+                }
+            }
+            return;
+        }
+        let region = self.region(&operation.route_state.request.operation.key);
+        if operation.route_state.request.region != region {
+            Rc::make_mut(&mut operation.route_state.request).region = region;
+        }
+        let call = operation.route_state.request.clone();
+        let Some(group) = self.group(&call.operation.key) else { return self.refresh_config(ctx) };
+        self.call(group, call, ctx);
+    }
+
+    fn handle_message(
+        &mut self,
+        from: NodeId,
+        message: Message,
+        open: &mut BTreeMap<u32, InFlightOp<Self>>,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Option<(u32, ResponseAction<OneOrTwo<Outcome>>)> {
+        match message {
+            Message::Response { op, outcome: Outcome::Rows(rows) } => {
+                let PendingRequest { scan: Some(scan), unanswered, .. } =
+                    &mut open.get_mut(&op)?.route_state
+                else {
+                    return None;
+                };
+                scan.add_response(&rows)?;
+                rows.parts.iter().for_each(|part| self.confirm_owner(ShardId(*part as u16), from));
+                let store = &self.configuration;
+                let owner =
+                    rows.parts.first().and_then(|it| self.serving_group(ShardId(*it as u16)));
+                owner.into_iter().for_each(|group| self.breaker.record_success(group));
+                if store.regions.is_some()
+                    || store.shards().all(|shard| scan.has_responded(shard.0.into()))
+                {
+                    unanswered.clear();
+                    return Some((op, scan.finish_round(&rows)));
+                }
+                // The group may lack some expected shards. Asking again for those yields a
+                // rejection.
+                unanswered.remove(&owner?)?;
+                Some((op, ResponseAction::Continue))
+            }
+            Message::Response { op, outcome } => {
+                self.on_response(&open.get(&op)?.route_state.request.operation.key, from);
+                Some((op, ResponseAction::Complete([outcome].into())))
+            }
+            Message::TxnResponse(it) => {
+                self.mark_resolved(&it);
+                let op = it.request.op;
+                Some((op, self.on_txn_response(from, &it, open.get_mut(&op)?, ctx)?))
+            }
+            Message::Locked(op, key) => {
+                let pending = &mut open.get_mut(&op)?.route_state;
+                pending.unanswered.retain(|group, ()| self.leaders.get(group) != Some(&from));
+                self.on_response(&key, from);
+                Some((op, ResponseAction::RetryAfter(RETRY_BACKOFF)))
+            }
+            Message::NotLeader { op, group, leader } => {
+                let pending = &mut open.get_mut(&op)?.route_state;
+                // Stale reply: another node has been tried since.
+                if self.leaders.get(&group) != Some(&from) {
+                    return None;
+                }
+                pending.hops += 1;
+                // A group that stays leaderless for a whole timeout counts as timed out.
+                if ctx.now.since(pending.since) >= self.timeout {
+                    pending.since = ctx.now;
+                    self.on_timeout(group, ctx.now);
+                }
+                pending.unanswered.remove(&group);
+                match leader {
+                    Some(leader) => drop(self.leaders.insert(group, leader)),
+                    None => self.rotate_leader(group),
+                }
+                let immediately = leader.is_some() && !pending.hops.is_multiple_of(MAX_REDIRECTS);
+                if !immediately {
+                    self.clear_overrides(group);
+                }
+                Some((op, ResponseAction::Redirect((!immediately).then_some(RETRY_BACKOFF))))
+            }
+            Message::NotServed { op, epoch, hint } => {
+                let pending = &mut open.get_mut(&op)?.route_state;
+                pending.unanswered.retain(|group, ()| self.leaders.get(group) != Some(&from));
+                self.refresh_config(ctx);
+                let follow_hint = self.follow_hint(pending, (epoch, hint), ctx.now);
+                pending.hops += u32::from(follow_hint);
+                let immediately = follow_hint && !pending.hops.is_multiple_of(MAX_REDIRECTS);
+                Some((op, ResponseAction::Redirect((!immediately).then_some(RETRY_BACKOFF))))
+            }
+            Message::Configurations(list) => {
+                if let Some(last) = list.last()
+                    && last.epoch > self.configuration.epoch
+                {
+                    self.adopt(last.clone());
+                }
+                // A configuration from a data node means that it forwarded the request and no
+                // longer serves the shard.
+                if !self.store.controllers.contains(&from) {
+                    for operation in open.values() {
+                        let shard =
+                            self.configuration.shard(&operation.route_state.request.operation.key);
+                        if self.route_overrides.remove(&shard).is_some() {
+                            Rc::make_mut(&mut self.previous_owners).remove(&shard);
+                        }
+                    }
+                }
+                None
+            }
+            Message::Raft(_)
+            | Message::Label(_)
+            | Message::Request(..)
+            | Message::Forward(_)
+            | Message::GetConfigurations { .. }
+            | Message::Chunk(_)
+            | Message::ChunkAck { .. }
+            | Message::Fetch { .. }
+            | Message::MigrationComplete { .. }
+            | Message::DualWriteAck { .. }
+            | Message::AbortMigration { .. }
+            | Message::MigrationAborted { .. }
+            | Message::Controller(..)
+            | Message::GetLoad(_)
+            | Message::LoadReport(_)
+            | Message::Idle
+            | Message::TransferLeader(..)
+            | Message::CheckMembership(_)
+            | Message::RemoveReplica(..)
+            | Message::Redirect { .. } => None,
+        }
+    }
+
+    /// Either the leader or the owner may have changed.
+    fn retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut ProcessContext<'_>) {
+        operation.route_state.since = ctx.now;
+        let mut unanswered = core::mem::take(&mut operation.route_state.unanswered);
+        if let (None, Some(group)) =
+            (&operation.route_state.scan, self.group(&operation.route_state.request.operation.key))
+        {
+            unanswered.insert(group, ());
+        }
+        for group in unanswered.keys() {
+            self.rotate_leader(*group);
+            self.on_timeout(*group, ctx.now);
+        }
+        self.refresh_config(ctx);
+    }
+
+    fn should_fail_fast(&self, ops: &OneOrTwo<Op>, now: Time) -> bool {
+        let ops = ops.as_ref();
+        let scatters = ops.iter().any(|op| self.configuration.needs_scatter(op.verb));
+        let is_needed = |group: GroupId| match scatters {
+            true => self.configuration.shards().any(|it| self.serving_group(it) == Some(group)),
+            false => ops.iter().any(|op| self.group(&op.key) == Some(group)),
+        };
+        self.breaker.open_groups(now).any(is_needed)
+    }
+
+    /// A range scan may reach a group with an open breaker partway through.
+    fn should_abandon(&self, operation: &InFlightOp<Self>, now: Time) -> bool {
+        self.breaker.open_groups(now).any(|group| match &operation.route_state.scan {
+            Some(scan) => self.scan_targets(scan).contains_key(&group),
+            None => self.group(&operation.route_state.request.operation.key) == Some(group),
+        })
+    }
+
+    fn record_outcome(&mut self, op: &Op, outcome: &Outcome) {
+        self.routing_hint.record_outcome(op, outcome);
+    }
+}

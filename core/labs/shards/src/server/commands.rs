@@ -1,0 +1,128 @@
+//! Delivery of controller commands, and recovery from disk loss.
+//!
+//! Every controller retains the commands it receives and followers relay them, since the leader may
+//! have been down.
+//!
+//! A wiped node has forgotten its votes and even its groups. It registers a new disk ID as a
+//! configuration. Groups created after that epoch are new to it; in older ones it may vote only
+//! after readmission (`raft::readmit`).
+
+use super::{RETRY_INTERVAL, Server, Task};
+use crate::app::ShardCommand;
+use crate::configuration::{CONTROLLER, ConfigChange};
+use crate::controller::{Controller, ControllerCommand};
+use crate::machine::ProcessContext;
+use crate::message::Message;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::StableHasher;
+use shardlab_base::{NodeId, Time};
+use shardlab_raft::host::Request;
+
+impl Server {
+    pub(super) fn on_command(
+        &mut self,
+        id: u64,
+        command: Rc<ControllerCommand>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if !self.pending_commands.iter().any(|(known, _)| *known == id) {
+            self.pending_commands.push((id, command));
+        }
+        self.reconcile(CONTROLLER, ctx);
+    }
+
+    pub(super) fn propose_commands(&mut self, controller: &Controller, now: Time) {
+        self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
+        for (id, command) in self.pending_commands.clone() {
+            self.propose(CONTROLLER, ShardCommand::Controller(id, command), now);
+        }
+    }
+
+    pub(super) fn relay_commands(&mut self, ctx: &mut ProcessContext<'_>) {
+        let Some(member) = self.host.member(CONTROLLER) else { return };
+        let controller = &member.state().controller;
+        self.pending_commands.retain(|(id, _)| !controller.has_processed(*id));
+        let Some(leader) = self.remote_leader(CONTROLLER, ctx.id) else { return };
+        for (id, command) in &self.pending_commands {
+            ctx.send(leader, Message::Controller(*id, command.clone()));
+        }
+    }
+
+    /// Sends a command to all controllers. `nonce` distinguishes it from earlier identical ones.
+    pub(super) fn submit(
+        &self,
+        nonce: u32,
+        submit: &Rc<ControllerCommand>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let id = StableHasher::of(&(nonce, submit));
+        for controller in self.config.controllers.iter() {
+            ctx.send(*controller, Message::Controller(id, submit.clone()));
+        }
+    }
+
+    pub(super) fn assign_disk_id(&mut self, ctx: &mut ProcessContext<'_>) {
+        let disk_id = ctx.rng.next_u64();
+        self.disk_id = Some(disk_id);
+        self.tasks.push_back(Task::Host(Request::SetDiskId(disk_id)));
+        self.schedule_tasks(ctx);
+    }
+
+    pub(super) fn announce_disk(&mut self, ctx: &mut ProcessContext<'_>) {
+        let Some(disk_id) =
+            self.disk_id.filter(|disk_id| self.disk_epoch(ctx.id, *disk_id).is_none())
+        else {
+            return;
+        };
+        if self.disk_announced_at.is_some_and(|at| ctx.now.since(at) < RETRY_INTERVAL) {
+            return;
+        }
+        self.disk_announced_at = Some(ctx.now);
+        self.submit(0, &Rc::new(ControllerCommand::NewDisk(ctx.id, disk_id)), ctx);
+    }
+
+    fn disk_epoch(&self, self_id: NodeId, disk_id: u64) -> Option<u32> {
+        let change = ConfigChange::NewDisk(self_id, disk_id);
+        // Controllers do not poll; they read their own state.
+        let controller = self.host.member(CONTROLLER).map(|it| it.state().controller.after(0));
+        let own_log = controller.unwrap_or_default().iter().rev();
+        let mut known = self.configurations.iter().rev().chain(own_log);
+        known.find(|it| it.reason == change).map(|it| it.epoch)
+    }
+
+    pub(super) fn create_replicas(&mut self, self_id: NodeId) {
+        // Groups older than this epoch may have had a replica on the lost disk.
+        let wipe_epoch = match self.disk_id {
+            None => 0,
+            Some(disk_id) => match self.disk_epoch(self_id, disk_id) {
+                Some(epoch) => epoch,
+                // New and old groups are indistinguishable until the disk is registered.
+                None => return,
+            },
+        };
+        for next in &self.configurations[self.placed_epoch..] {
+            let (id, machines) = match next.reason {
+                // A no-op for a returning group, which still has its replicas.
+                ConfigChange::Join(id) => {
+                    match next.group(id).filter(|it| it.machines.contains(&self_id)) {
+                        Some(group) => (id, group.machines.to_vec()),
+                        None => continue,
+                    }
+                }
+                // The new replica is not a member until the leader adds it.
+                ConfigChange::MoveReplica(id, [_, to], _) if to == self_id => (id, Vec::new()),
+                _ => continue,
+            };
+            // History is replayed after a restart; do not recreate removed replicas.
+            if self.host.has_destroyed(id) && self.is_obsolete(id, self_id) {
+                continue;
+            }
+            self.tasks.push_back(Task::Host(match next.epoch > wipe_epoch {
+                true => Request::Bootstrap(id, machines),
+                false => Request::Create(id, machines),
+            }));
+        }
+        self.placed_epoch = self.configurations.len();
+    }
+}

@@ -1,0 +1,257 @@
+//! Dual writes and the pre-cutover write pause.
+//!
+//! With `dual-write`, a write is acknowledged only after the target commits it too, so writes stall
+//! while the target is down. Once the source stops serving, unacknowledged writes travel with the
+//! final chunk and their clients are answered.
+//!
+//! With `atomic-slot`, writes pause while the stream drains; reads continue.
+
+use super::{RETRY_INTERVAL, Server, Task};
+use crate::app::ApplyResult;
+use crate::bugs::Bug;
+use crate::chunk::{CopyCursor, MigrationChunk};
+use crate::configuration::ShardId;
+use crate::data::{ClientRequest, ShardData};
+use crate::machine::ProcessContext;
+use crate::message::{Message, ShardEvent};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::host::GroupId;
+use shardlab_runtime::client::Outcome;
+use shardlab_storage::Item;
+
+/// After this long, writes resume and the cutover is postponed.
+const MAX_WRITE_PAUSE: Duration = Duration::millis(200);
+/// Minimum time between the starts of two pauses.
+const PAUSE_INTERVAL: Duration = Duration::millis(600);
+
+#[derive(Clone, Debug)]
+pub(super) struct PendingDualWrite {
+    chunk: Rc<MigrationChunk>,
+    client: Option<(NodeId, u32)>,
+    outcome: Outcome,
+    sent_at: Time,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PausedWrite {
+    client: NodeId,
+    group: GroupId,
+    shard: ShardId,
+    call: Rc<ClientRequest>,
+}
+
+impl PendingDualWrite {
+    fn version(&self) -> u64 {
+        self.chunk.items.first().map_or(0, |item| item.version.0)
+    }
+}
+
+impl Server {
+    /// Streams or dual-writes a write to a migrating shard. Returns true if the response must wait.
+    pub(super) fn mirror_write(
+        &mut self,
+        group: GroupId,
+        client: Option<(NodeId, u32)>,
+        result: &ApplyResult,
+        ctx: &mut ProcessContext<'_>,
+    ) -> bool {
+        let ApplyResult::Executed { shard, is_duplicate, outcome: Outcome::Written(item) } = result
+        else {
+            return false;
+        };
+        let strategy = self.config.strategy.protocol();
+        if self.transfers.is_empty() || !strategy.uses_stream() && !strategy.uses_dual_writes() {
+            return false;
+        }
+        let Some(member) = self.local_leader(group) else { return false };
+        let store = &member.state().store;
+        let (epoch, data) = (store.epoch() + 1, store.shard(*shard).map(|it| it.data.clone()));
+        let (Some(data), true) = (data, self.transfers.contains_key(&(*shard, epoch))) else {
+            return false;
+        };
+        if strategy.uses_stream() && !is_duplicate {
+            self.streams.entry((*shard, epoch)).or_default().push(item);
+            return false;
+        }
+        strategy.uses_dual_writes()
+            && self.send_dual_write((group, *shard, epoch), client, (item, &data), ctx)
+    }
+
+    /// A retried request waits for the same acknowledgement.
+    fn send_dual_write(
+        &mut self,
+        (from, shard, epoch): (GroupId, ShardId, u32),
+        client: Option<(NodeId, u32)>,
+        (item, data): (&Rc<Item>, &ShardData),
+        ctx: &mut ProcessContext<'_>,
+    ) -> bool {
+        let next = self.configurations.get(epoch as usize - 1);
+        let Some(to) = next.and_then(|next| next.owner(shard)) else { return false };
+        let (start, end, items) =
+            (CopyCursor::default(), CopyCursor::default(), [(**item).clone()].into());
+        let chunk = Rc::new(MigrationChunk {
+            shard,
+            epoch,
+            from,
+            to,
+            start,
+            end,
+            items,
+            backdated: data.backdated(core::slice::from_ref(item)),
+            clients: None,
+            handoff: None,
+            is_final: false,
+            requested_key: None,
+            total_keys: data.key_count(),
+            is_dual_write: true,
+            checksum: None,
+        });
+        if let Some(target) = self.presumed_leader(to, ctx.id) {
+            self.send_or_loopback(target, Message::Chunk(chunk.clone()), ctx);
+        }
+        if self.config.bugs.contains(Bug::EarlyDualWrite) {
+            return false;
+        }
+        let outcome = Outcome::Written(item.clone());
+        self.unacked_dual_writes.push(PendingDualWrite {
+            chunk,
+            client,
+            outcome,
+            sent_at: ctx.now,
+        });
+        true
+    }
+
+    pub(super) fn first_unacked_version(&self, key: (ShardId, u32)) -> Option<u64> {
+        if self.config.bugs.contains(Bug::EarlyDualWrite) {
+            return Some(0);
+        }
+        let unacked =
+            self.unacked_dual_writes.iter().filter(|it| (it.chunk.shard, it.chunk.epoch) == key);
+        unacked.map(PendingDualWrite::version).min()
+    }
+
+    pub(super) fn on_dual_write_ack(
+        &mut self,
+        key: (ShardId, u32),
+        (version, cursor): (u64, CopyCursor),
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        self.complete_dual_writes(ctx, |it| {
+            (it.chunk.shard, it.chunk.epoch) == key && it.version() == version
+        });
+        let Some(transfer) = self.transfers.get_mut(&key) else { return };
+        transfer.advance_cursor(cursor);
+    }
+
+    /// Releases the group's pending dual writes and paused writes.
+    pub(super) fn end_pause(&mut self, group: GroupId, epoch: u32, ctx: &mut ProcessContext<'_>) {
+        self.complete_dual_writes(ctx, |it| it.chunk.from == group && it.chunk.epoch <= epoch);
+        self.pauses.retain(|(of, _), _| *of != group);
+        self.resume_writes(|it| it.group == group);
+    }
+
+    fn complete_dual_writes(
+        &mut self,
+        ctx: &mut ProcessContext<'_>,
+        predicate: impl Fn(&PendingDualWrite) -> bool,
+    ) {
+        if !self.unacked_dual_writes.iter().any(&predicate) {
+            return;
+        }
+        let (done, remaining): (Vec<PendingDualWrite>, Vec<PendingDualWrite>) =
+            core::mem::take(&mut self.unacked_dual_writes).into_iter().partition(predicate);
+        self.unacked_dual_writes = remaining;
+        for PendingDualWrite { client, outcome, .. } in done {
+            if let Some((client, op)) = client {
+                ctx.send(client, Message::Response { op, outcome });
+            }
+        }
+    }
+
+    /// Resends unacknowledged writes, or redirects their clients if leadership was lost.
+    pub(super) fn retry_dual_writes(&mut self, ctx: &mut ProcessContext<'_>) {
+        let mut waiting = core::mem::take(&mut self.unacked_dual_writes);
+        waiting.retain(|it| {
+            let leads = self.local_leader(it.chunk.from).is_some();
+            if let (false, Some((client, op))) = (leads, it.client) {
+                self.reply_not_leader(it.chunk.from, client, op, ctx);
+            }
+            leads
+        });
+        let now = ctx.now;
+        let is_late = |it: &&PendingDualWrite| now.since(it.sent_at) >= RETRY_INTERVAL;
+        let mut late: Vec<GroupId> = waiting.iter().filter(is_late).map(|it| it.chunk.to).collect();
+        waiting.append(&mut self.unacked_dual_writes);
+        self.unacked_dual_writes = waiting;
+        late.sort();
+        late.dedup();
+        for group in late {
+            // The target's leader may have changed.
+            self.rotate_leader(group);
+            self.resend_dual_writes(group, ctx);
+        }
+    }
+
+    pub(super) fn resend_dual_writes(&mut self, group: GroupId, ctx: &mut ProcessContext<'_>) {
+        let Some(target) = self.presumed_leader(group, ctx.id) else { return };
+        let mut chunks = Vec::new();
+        for it in self.unacked_dual_writes.iter_mut().filter(|it| it.chunk.to == group) {
+            it.sent_at = ctx.now;
+            chunks.push(it.chunk.clone());
+        }
+        for chunk in chunks {
+            self.send_or_loopback(target, Message::Chunk(chunk), ctx);
+        }
+    }
+
+    // --- Writes that wait ------------------------------------------------------------------------
+
+    /// Has no effect within `PAUSE_INTERVAL` of the previous pause.
+    pub(super) fn pause_writes(&mut self, group: GroupId, shard: ShardId, now: Time) {
+        self.pauses.entry((group, shard)).or_insert(now);
+    }
+
+    /// Returns true if the request was deferred.
+    pub(super) fn defer_if_paused(
+        &mut self,
+        client: NodeId,
+        (group, shard): (GroupId, ShardId),
+        call: &Rc<ClientRequest>,
+        ctx: &mut ProcessContext<'_>,
+    ) -> bool {
+        let since = self.pauses.get(&(group, shard));
+        let waits = since.is_some_and(|since| ctx.now.since(*since) < MAX_WRITE_PAUSE);
+        if !waits || call.operation.verb.is_read() {
+            return false;
+        }
+        if !self.paused_writes.iter().any(|it| (it.client, it.call.op) == (client, call.op)) {
+            ctx.trace(ShardEvent::WritePaused { group, shard, key: call.operation.key.clone() });
+            self.paused_writes.push(PausedWrite { client, group, shard, call: call.clone() });
+        }
+        true
+    }
+
+    pub(super) fn expire_pauses(&mut self, now: Time) {
+        self.pauses.retain(|_, since| now.since(*since) < PAUSE_INTERVAL);
+        let expired: Vec<(GroupId, ShardId)> = self
+            .pauses
+            .iter()
+            .filter(|(_, since)| now.since(**since) >= MAX_WRITE_PAUSE)
+            .map(|(of, _)| *of)
+            .collect();
+        self.resume_writes(|it| expired.contains(&(it.group, it.shard)));
+    }
+
+    fn resume_writes(&mut self, is_free: impl Fn(&PausedWrite) -> bool) {
+        if self.paused_writes.is_empty() {
+            return;
+        }
+        let (free, paused): (Vec<PausedWrite>, Vec<PausedWrite>) =
+            core::mem::take(&mut self.paused_writes).into_iter().partition(is_free);
+        self.paused_writes = paused;
+        self.tasks.extend(free.into_iter().map(|it| Task::Client(it.client, it.group, it.call)));
+    }
+}

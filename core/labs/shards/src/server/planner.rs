@@ -1,0 +1,342 @@
+//! Collects load reports and plans rebalancing.
+//!
+//! The controller's leader polls the servers several times per second. Its decisions go through the
+//! log, so each applies once even across leader changes.
+
+use super::Server;
+use super::replica::pending_membership;
+use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
+use crate::controller::{Controller, ControllerCommand};
+use crate::machine::ProcessContext;
+use crate::message::{Message, ShardEvent};
+use crate::region::load_tracker::LoadTracker;
+use crate::region::merge::RegionStats;
+use crate::region::placement_driver::{MoveCause, NodeHealth, PlacementAction, next_action};
+use crate::region::plan::{
+    BalanceMode, GroupReport, HoldReason, PlannerPolicy, RebalancePlan, ShardReport, ShardSummary,
+    plan,
+};
+use crate::region::split::split_key_by_size;
+use crate::store::GroupStore;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::StableHasher;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::host::GroupId;
+use shardlab_storage::Key;
+
+const REPORT_INTERVAL: Duration = Duration::millis(250);
+const REPORT_TTL: Duration = Duration::seconds(1);
+/// Wait after a change before balancing by load again.
+const REMEASURE_TIME: Duration = Duration::seconds(2);
+
+/// A node that is silent for this long loses its replicas, if replicas can move.
+const NODE_DOWN_AFTER: Duration = Duration::seconds(5);
+/// A node that failed a leadership transfer is not a target for this long.
+const EXCLUSION_TIME: Duration = Duration::seconds(20);
+
+/// Volatile state of the controller's leader.
+#[derive(Clone, Debug)]
+pub(super) struct Planner {
+    reports: BTreeMap<GroupId, (Time, Rc<GroupReport>)>,
+    leaders: BTreeMap<GroupId, NodeId>,
+    last_seen: BTreeMap<NodeId, Time>,
+    first_polled: BTreeMap<NodeId, Time>,
+    pending_transfer: Option<(GroupId, NodeId)>,
+    excluded: Option<(NodeId, Time)>,
+    polled_at: Time,
+    epoch: u32,
+    changed_at: BTreeMap<ShardId, Time>,
+    last_change: Time,
+    hold_reasons: Rc<[HoldReason]>,
+    /// Epoch and time of the latest command.
+    last_command: (u32, Time),
+}
+
+impl Planner {
+    pub(super) fn new(now: Time) -> Self {
+        let (reports, changed_at, hold_reasons) = (BTreeMap::new(), BTreeMap::new(), Rc::default());
+        let (polled_at, ordered) = (Time::ZERO, (0, Time::ZERO));
+        let (leaders, last_seen) = (BTreeMap::new(), BTreeMap::new());
+        Self {
+            reports,
+            leaders,
+            last_seen,
+            first_polled: BTreeMap::new(),
+            pending_transfer: None,
+            excluded: None,
+            polled_at,
+            epoch: 0,
+            changed_at,
+            last_change: now,
+            hold_reasons,
+            last_command: ordered,
+        }
+    }
+
+    pub(super) fn record_report(
+        &mut self,
+        from: NodeId,
+        report: Option<&Rc<GroupReport>>,
+        now: Time,
+    ) {
+        self.last_seen.insert(from, now);
+        let Some(report) = report else { return };
+        let known = self.reports.get(&report.group);
+        if known.is_none_or(|(_, known)| known.epoch <= report.epoch) {
+            self.reports.insert(report.group, (now, report.clone()));
+            self.leaders.insert(report.group, from);
+        }
+    }
+
+    /// Starts cooldowns for changed shards. A new leader treats all history as recent.
+    fn observe_changes(&mut self, controller: &Controller, now: Time) {
+        let from = self.epoch.saturating_sub(1);
+        let list = controller.after(from);
+        for pair in list.windows(2) {
+            let moves = pair[0].moves(&pair[1]);
+            let mut all: Vec<ShardId> = moves.iter().map(|it| it.0).collect();
+            match pair[1].reason {
+                ConfigChange::Split(one, other, _) => all.extend([one, other]),
+                // Colocation must not delay the merge that it prepares.
+                ConfigChange::Colocate(..) => all.clear(),
+                ConfigChange::MoveReplica(..) => self.last_change = now,
+                _ => {}
+            }
+            for shard in all {
+                self.changed_at.insert(shard, now);
+                self.last_change = now;
+            }
+        }
+        if self.epoch as usize != controller.after(0).len() {
+            // The reasons may be outdated.
+            self.hold_reasons = Rc::default();
+        }
+        self.epoch = controller.last().map_or(0, |last| last.epoch);
+    }
+
+    fn plan_placement(
+        &mut self,
+        controller: &Controller,
+        known: &[ShardSummary],
+        plan: &mut RebalancePlan,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let now = ctx.now;
+        let is_measured = now.since(self.last_change) >= REMEASURE_TIME;
+        if let Some((group, to)) = self.pending_transfer.take_if(|_| is_measured) {
+            self.excluded =
+                (self.leaders.get(&group) != Some(&to)).then_some((to, now)).or(self.excluded);
+        }
+        let is_drained =
+            |machine| controller.last().is_some_and(|it| it.topology.is_drained(machine));
+        let live = self
+            .last_seen
+            .iter()
+            .filter(|(it, at)| now.since(**at) < REPORT_TTL && !is_drained(**it));
+        let live: Vec<NodeId> = live.map(|(machine, _)| *machine).collect();
+        let leader = |group| {
+            let (at, report) = self.reports.get(&group)?;
+            self.leaders
+                .get(&group)
+                .copied()
+                .filter(|_| now.since(*at) < REPORT_TTL && report.epoch == self.epoch)
+        };
+        let health = NodeHealth {
+            leader: &leader,
+            is_settled: &|group| self.reports.get(&group).is_some_and(|(_, it)| it.is_settled),
+            live: &live,
+            is_down: &|machine| {
+                self.last_seen
+                    .get(&machine)
+                    .or(self.first_polled.get(&machine))
+                    .is_some_and(|at| now.since(*at) >= NODE_DOWN_AFTER)
+            },
+            excluded: self
+                .excluded
+                .filter(|(_, at)| now.since(*at) < EXCLUSION_TIME)
+                .map(|it| it.0),
+        };
+        match next_action(controller, known, &health) {
+            Some(PlacementAction::Command(ControllerCommand::MoveReplica(
+                ..,
+                MoveCause::Load(_) | MoveCause::NodeDown,
+            ))) if !is_measured => {}
+            Some(PlacementAction::Command(command)) => plan.commands.push(command),
+            // Draining waits only for the previous transfer, not for load measurements.
+            Some(PlacementAction::TransferLeader(step, cause))
+                if is_measured
+                    || cause == MoveCause::Drained
+                        && self
+                            .pending_transfer
+                            .is_none_or(|(group, to)| leader(group) == Some(to)) =>
+            {
+                (self.last_change, self.pending_transfer) = (now, Some((step.region, step.to)));
+                ctx.trace(ShardEvent::LeaderTransfer(Box::new((step, cause))));
+                ctx.send(step.from, Message::TransferLeader(step.region, step.to));
+            }
+            Some(PlacementAction::Hold(hold_reason)) => plan.hold_reasons.push(hold_reason),
+            _ => {}
+        }
+    }
+
+    /// Shards in key order whose owners have a fresh, settled report at the latest epoch.
+    fn summaries(&self, last: &Configuration, now: Time) -> Vec<ShardSummary> {
+        let known = |shard: ShardId| {
+            let group = last.owner(shard)?;
+            let (at, report) = self.reports.get(&group)?;
+            let is_current =
+                now.since(*at) < REPORT_TTL && report.epoch == last.epoch && report.is_settled;
+            let shard_report =
+                report.shards.iter().find(|it| it.shard == shard).filter(|_| is_current)?;
+            let changed_at = self.changed_at.get(&shard).copied().unwrap_or(Time::ZERO);
+            let (since_change, load) =
+                (now.since(changed_at), shard_report.load.map_or(0, |(_, peak)| peak));
+            let stats = RegionStats { bytes: shard_report.bytes, load, since_change };
+            Some(ShardSummary { group, report: shard_report.clone(), stats })
+        };
+        last.shards_in_key_order().into_iter().filter_map(known).collect()
+    }
+}
+
+impl Server {
+    pub(super) fn record_load(
+        &mut self,
+        of: (GroupId, ShardId),
+        key: &Key,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(policy) = self.config.policy else { return };
+        let (now, threshold) = (ctx.now, policy.limits.split_load);
+        let tracker = self.load_trackers.entry(of).or_insert_with(|| LoadTracker::new(now));
+        tracker.record(&key.text().into(), now, threshold, ctx.rng);
+    }
+
+    /// A split or merge invalidates the measured load.
+    pub(super) fn reset_load(&mut self, group: GroupId, next: &Configuration) {
+        if let ConfigChange::Split(one, other, _) | ConfigChange::Merge(one, other) = next.reason {
+            self.load_trackers
+                .retain(|(of, shard), _| *of != group || *shard != one && *shard != other);
+        }
+    }
+
+    pub(super) fn on_get_load(&mut self, from: NodeId, epoch: u32, ctx: &mut ProcessContext<'_>) {
+        if (self.configurations.len() as u32) < epoch {
+            self.request_configurations(ctx);
+        }
+        let Some(policy) = self.config.policy else { return };
+        let led = self.host.members().map(|(group, _)| group);
+        let led: Vec<GroupId> =
+            led.filter(|it| *it != CONTROLLER && self.local_leader(*it).is_some()).collect();
+        // Start afresh if leadership returns.
+        self.load_trackers.retain(|(group, _), _| led.contains(group));
+        if led.is_empty() && self.group_per_shard() {
+            ctx.send(from, Message::Idle);
+        }
+        for group in led {
+            let Some(member) = self.local_leader(group) else { continue };
+            let (store, moves) = (
+                member.state().clone(),
+                self.group_per_shard() && pending_membership(group, member).is_some(),
+            );
+            let mut report = self.report(group, &store.store, &policy, ctx.now);
+            report.is_settled &= !moves;
+            ctx.send(from, Message::LoadReport(Rc::new(report)));
+        }
+    }
+
+    fn report(
+        &mut self,
+        group: GroupId,
+        store: &GroupStore,
+        policy: &PlannerPolicy,
+        now: Time,
+    ) -> GroupReport {
+        let limits = &policy.limits;
+        let is_settled = store.is_settled() && store.outgoing_shards().next().is_none();
+        self.load_trackers.retain(|(of, shard), _| *of != group || store.serves(*shard));
+        let shard_report = |(shard, local): (ShardId, &crate::store::LocalShard)| {
+            let tracker =
+                self.load_trackers.entry((group, shard)).or_insert_with(|| LoadTracker::new(now));
+            tracker.roll(now, limits.split_load);
+            let bytes = local.data.live_bytes();
+            let is_large = bytes > limits.split_bytes;
+            let size_split_key = is_large
+                .then(|| split_key_by_size(&local.data.key_sizes(), limits.split_bytes))
+                .flatten();
+            ShardReport {
+                shard,
+                bytes,
+                load: tracker.rate(),
+                load_split: tracker.split_decision(now),
+                size_split_key,
+            }
+        };
+        GroupReport {
+            group,
+            epoch: store.epoch(),
+            is_settled,
+            shards: store.shards().map(shard_report).collect(),
+        }
+    }
+
+    pub(super) fn run_planner(&mut self, ctx: &mut ProcessContext<'_>) {
+        let Some(policy) = self.config.policy else { return };
+        let Some(member) = self.local_leader(CONTROLLER) else {
+            self.planner = Planner::new(ctx.now);
+            return;
+        };
+        let state = member.state().clone();
+        let Some(last) = state.controller.last() else { return };
+        self.planner.observe_changes(&state.controller, ctx.now);
+        if ctx.now.since(self.planner.polled_at) >= REPORT_INTERVAL {
+            self.planner.polled_at = ctx.now;
+            let mut machines: Vec<NodeId> =
+                last.groups.iter().flat_map(|group| group.machines.iter().copied()).collect();
+            if self.group_per_shard() {
+                machines.extend(
+                    state.controller.machines().chain(self.config.machines.iter().copied()),
+                );
+            }
+            machines.sort();
+            machines.dedup();
+            for machine in machines {
+                if self.group_per_shard() {
+                    // Give a new node time to reply before declaring it down.
+                    self.planner.first_polled.entry(machine).or_insert(ctx.now);
+                }
+                ctx.send(machine, Message::GetLoad(last.epoch));
+            }
+        }
+        let known = self.planner.summaries(last, ctx.now);
+        let mut plan = plan(last, &known, &policy);
+        if self.group_per_shard() && plan.commands.is_empty() {
+            self.planner.plan_placement(&state.controller, &known, &mut plan, ctx);
+        }
+        if !plan.hold_reasons.is_empty() && plan.hold_reasons != *self.planner.hold_reasons {
+            self.planner.hold_reasons = plan.hold_reasons.into();
+            ctx.trace(ShardEvent::PlannerIdle(self.planner.hold_reasons.clone()));
+        }
+        // Issue one command, or one round of size moves, and then observe the effect.
+        let Some(first) = plan.commands.first() else { return };
+        let count = if matches!(first, ControllerCommand::BalanceSize(..)) {
+            plan.commands.len()
+        } else {
+            1
+        };
+        let by_load = matches!(first, ControllerCommand::BalanceLoad(..))
+            && policy.balance == BalanceMode::Load;
+        let is_early = by_load && ctx.now.since(self.planner.last_change) < REMEASURE_TIME;
+        let (command_epoch, at) = self.planner.last_command;
+        let is_in_flight = command_epoch == last.epoch && ctx.now.since(at) < REPORT_TTL;
+        if !is_early && !is_in_flight {
+            self.planner.last_command = (last.epoch, ctx.now);
+            for (epoch, command) in (last.epoch..).zip(plan.commands).take(count) {
+                let command = ControllerCommand::IfEpoch(epoch, Rc::new(command));
+                self.on_command(StableHasher::of(&(ctx.now, &command)), Rc::new(command), ctx);
+            }
+        }
+    }
+}

@@ -1,0 +1,230 @@
+//! Leader reconciliation: bootstraps a group and advances it through configurations.
+
+use super::{CONFIG_BATCH_SIZE, Proposal, RETRY_INTERVAL, Server, Task};
+use crate::app::ShardCommand;
+use crate::bugs::Bug;
+use crate::configuration::{CONTROLLER, Configuration};
+use crate::controller::ControllerCommand;
+use crate::data::MvccTimestamp;
+use crate::machine::ProcessContext;
+use crate::message::{Message, Timer};
+use crate::migration_control::last_move;
+use crate::store::{GroupBootstrap, GroupStore};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::hash::StableHasher;
+use shardlab_base::{NodeId, Time};
+use shardlab_raft::EntryId;
+use shardlab_raft::host::{GroupId, GroupReplica};
+
+impl Server {
+    /// Queues a command unless an identical one is in flight.
+    pub(super) fn propose(&mut self, group: GroupId, command: ShardCommand, now: Time) {
+        let digest = StableHasher::of(&(group, &command));
+        if !self.proposed.get(&digest).is_some_and(|it| self.is_in_flight(it, now)) {
+            self.proposed.insert(digest, Proposal { at: now, group, entry_id: None });
+            self.tasks.push_back(Task::Propose(group, digest, command));
+        }
+    }
+
+    /// True if proposed recently or still unapplied in the current term. Reproposing would only add
+    /// load to a slow disk.
+    fn is_in_flight(&self, proposed: &Proposal, now: Time) -> bool {
+        let is_unapplied = |entry_id: EntryId| {
+            let node = self.local_leader(proposed.group).map(GroupReplica::node);
+            node.is_some_and(|node| node.term() == entry_id.term && node.applied() < entry_id.index)
+        };
+        now.since(proposed.at) < RETRY_INTERVAL || proposed.entry_id.is_some_and(is_unapplied)
+    }
+
+    /// Does nothing unless this node leads the group.
+    pub(super) fn reconcile(&mut self, group: GroupId, ctx: &mut ProcessContext<'_>) {
+        let Some(member) = self.local_leader(group) else { return };
+        if group != CONTROLLER && self.is_quiescent(group, &member.state().store) {
+            return;
+        }
+        let state = member.state().clone();
+        self.needs_reconcile = true;
+        if group != CONTROLLER {
+            return self.reconcile_store(group, &state.store, ctx);
+        }
+        if state.controller.last().is_none() {
+            return self.propose(
+                group,
+                ShardCommand::InitController(self.config.initial_config.clone()),
+                ctx.now,
+            );
+        }
+        self.propose_commands(&state.controller, ctx.now);
+    }
+
+    fn is_quiescent(&self, group: GroupId, store: &GroupStore) -> bool {
+        store.epoch() as usize >= self.configurations.len()
+            && store.outgoing_shards().next().is_none()
+            && store.locks().next().is_none()
+            && self.pending_chunks.is_empty()
+            && !self.is_joining(group, store)
+    }
+
+    fn is_joining(&self, group: GroupId, store: &GroupStore) -> bool {
+        let last = self.configurations.last().filter(|last| last.epoch == store.epoch());
+        last.and_then(|last| last.group(group)).is_some_and(|it| it.capacity == 0)
+    }
+
+    #[cold]
+    fn reconcile_store(
+        &mut self,
+        group: GroupId,
+        store: &GroupStore,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if store.configuration().is_none() {
+            let bootstrap = self.bootstrap(group);
+            return self.propose(group, ShardCommand::Bootstrap(bootstrap), ctx.now);
+        }
+        if store.is_settled()
+            && let Some(next) = self.next_config(store.epoch())
+            && self.prepare_cutover(group, store, &next, ctx)
+        {
+            self.propose(group, ShardCommand::Adopt(next), ctx.now);
+        }
+        self.announce_ready(group, store, ctx);
+        self.propose_chunks(group, store, ctx.now);
+        self.send_outgoing(store, ctx);
+    }
+
+    fn announce_ready(&mut self, group: GroupId, store: &GroupStore, ctx: &mut ProcessContext<'_>) {
+        let is_recent = |at: &Time| ctx.now.since(*at) < RETRY_INTERVAL;
+        if !self.is_joining(group, store)
+            || self.ready_announced_at.get(&group).is_some_and(is_recent)
+        {
+            return;
+        }
+        self.ready_announced_at.insert(group, ctx.now);
+        self.submit(store.epoch(), &Rc::new(ControllerCommand::Ready(group)), ctx);
+    }
+
+    /// A group that joins later starts empty and replays every epoch.
+    fn bootstrap(&self, group: GroupId) -> Rc<GroupBootstrap> {
+        let known = self.config.bootstraps.iter().find(|it| it.group == group);
+        known.cloned().unwrap_or_else(|| {
+            let (first, bugs) = (self.config.initial_config.clone(), self.config.bugs);
+            let preload_node = NodeId::WORLD;
+            let features = self.config.features;
+            Rc::new(GroupBootstrap {
+                group,
+                initial_config: first,
+                shards: Vec::new(),
+                preload_node,
+                bugs,
+                features,
+            })
+        })
+    }
+
+    fn next_config(&self, epoch: u32) -> Option<Rc<Configuration>> {
+        let next = match self.config.bugs.contains(Bug::SkipConfiguration) {
+            true => self.configurations.last(),
+            false => self.configurations.get(epoch as usize),
+        };
+        next.filter(|next| next.epoch > epoch).cloned()
+    }
+
+    /// Switches to another controller if the last one did not reply.
+    pub(super) fn request_configurations(&mut self, ctx: &mut ProcessContext<'_>) {
+        let controllers = &self.config.controllers;
+        if controllers.contains(&ctx.id) || controllers.is_empty() {
+            return;
+        }
+        if !self.poll_target.1 {
+            self.poll_target.0 += 1;
+        }
+        self.poll_target.1 = false;
+        let to = controllers[self.poll_target.0 % controllers.len()];
+        let after = self.configurations.len() as u32;
+        ctx.send(to, Message::GetConfigurations { after, last: false });
+    }
+
+    pub(super) fn on_configurations(
+        &mut self,
+        list: &[Rc<Configuration>],
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        self.poll_target.1 = true;
+        let before = self.configurations.len();
+        for next in list {
+            if next.epoch as usize == self.configurations.len() + 1 {
+                let known = &self.configurations;
+                self.migration_control.apply(next, |shard| Some(last_move(known, shard)?.epoch));
+                self.configurations.push(next.clone());
+            }
+        }
+        if self.configurations.len() == before {
+            return;
+        }
+        if list.len() == CONFIG_BATCH_SIZE {
+            // A full batch suggests that more remain.
+            self.request_configurations(ctx);
+        }
+        self.create_replicas(ctx.id);
+        self.reconcile_all(ctx);
+    }
+
+    pub(super) fn reconcile_all(&mut self, ctx: &mut ProcessContext<'_>) {
+        let groups: Vec<GroupId> = self.host.members().map(|(group, _)| group).collect();
+        for group in groups {
+            self.reconcile(group, ctx);
+        }
+    }
+
+    /// Periodic retries, to recover from lost messages and leader changes.
+    #[cold]
+    pub(super) fn poll(&mut self, ctx: &mut ProcessContext<'_>) {
+        ctx.set_timer(Timer::Poll, self.config.poll_interval);
+        let now = ctx.now;
+        let mut proposed = core::mem::take(&mut self.proposed);
+        proposed.retain(|_, it| self.is_in_flight(it, now));
+        self.proposed = proposed;
+        self.request_configurations(ctx);
+        self.relay_commands(ctx);
+        self.prune_pending_chunks();
+        self.retry_fetches(ctx);
+        self.retry_dual_writes(ctx);
+        self.expire_pauses(now);
+        self.announce_disk(ctx);
+        self.reconcile_membership(ctx);
+        self.propose_gc(ctx);
+        let needs_reconcile = core::mem::take(&mut self.needs_reconcile)
+            || !self.pending_chunks.is_empty()
+            || !self.watched_locks.is_empty();
+        if needs_reconcile {
+            self.resolve_expired_locks(ctx);
+        }
+        self.run_planner(ctx);
+        if needs_reconcile {
+            self.reconcile_all(ctx);
+        }
+    }
+
+    /// Advances the GC horizon in steps of a quarter of the retention time.
+    fn propose_gc(&mut self, ctx: &ProcessContext<'_>) {
+        let Some(retention) = self.config.features.version_retention else { return };
+        let (oldest, step) =
+            (MvccTimestamp::before(ctx.wall, retention).0, (retention.0 / 4_000).max(1));
+        let horizon = MvccTimestamp(oldest - oldest % step);
+        let has_garbage = |group: &GroupId| {
+            self.local_leader(*group).is_some_and(|it| it.state().store.has_garbage(horizon))
+        };
+        let groups: Vec<GroupId> =
+            self.host.members().map(|(group, _)| group).filter(has_garbage).collect();
+        for group in groups {
+            self.propose(group, ShardCommand::CollectGarbage(horizon), ctx.now);
+        }
+    }
+
+    /// Uses the latest configuration that contains the group.
+    pub(super) fn machines(&self, group: GroupId) -> Rc<[NodeId]> {
+        let known = self.configurations.iter().rev().find_map(|it| it.group(group));
+        known.map_or_else(Rc::default, |it| it.machines.clone())
+    }
+}

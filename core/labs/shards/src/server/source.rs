@@ -1,0 +1,445 @@
+//! The source side of a migration.
+//!
+//! Each shard is sent stop-and-wait, with adaptive chunk sizes and exponential backoff. Bytes in
+//! flight per node are bounded because heartbeats share the links. The source deletes a shard only
+//! after the target has committed all of it.
+
+use super::{RETRY_INTERVAL, Server};
+use crate::app::ShardCommand;
+use crate::bugs::Bug;
+use crate::chunk::{CopyCursor, MigrationChunk, checksum};
+use crate::configuration::{Configuration, ShardId};
+use crate::machine::ProcessContext;
+use crate::message::{Message, ShardEvent};
+use crate::store::{GroupStore, OutgoingShard, ShardPhase};
+use crate::strategy::{CopyBatch, CopySource, MAX_CHUNK_BYTES, MigrationStrategy};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::host::GroupId;
+
+/// Per node. A single chunk may exceed this.
+const MAX_IN_FLIGHT_BYTES: u64 = 64 << 10;
+const MAX_RETRY_BACKOFF: Duration = Duration::seconds(4);
+/// Chunks shrink on slow links, where they would delay heartbeats and depose the target's leader.
+const MIN_CHUNK_BYTES: u64 = 1 << 10;
+/// Chunks grow again when acknowledged faster than this.
+const FAST_ACK: Duration = Duration::millis(60);
+
+/// The source leader's volatile state for one migration.
+#[derive(Clone, Debug)]
+pub(super) struct Transfer {
+    /// Last acknowledged cursor.
+    cursor: CopyCursor,
+    /// The target has adopted the migration's epoch.
+    awaited: bool,
+    /// Send time and size of the unacknowledged chunk.
+    in_flight: Option<(Time, u64)>,
+    to: Option<(GroupId, NodeId)>,
+    leader_hint: Option<NodeId>,
+    /// Retransmission timeout; doubles on each retry.
+    retry_backoff: Duration,
+    chunk_bytes: u64,
+    /// Shortest round trip since the last timeout.
+    min_rtt: Duration,
+    base_timeout: Duration,
+    timed_out: bool,
+    probed_at: Option<Time>,
+    /// First and latest time that the throttle deferred the next chunk.
+    queued: Option<(Time, Time)>,
+}
+
+impl Default for Transfer {
+    fn default() -> Self {
+        let cursor = CopyCursor::default();
+        Self {
+            cursor,
+            awaited: false,
+            in_flight: None,
+            to: None,
+            leader_hint: None,
+            retry_backoff: RETRY_INTERVAL,
+            chunk_bytes: MAX_CHUNK_BYTES,
+            min_rtt: MAX_RETRY_BACKOFF,
+            base_timeout: RETRY_INTERVAL,
+            timed_out: false,
+            probed_at: None,
+            queued: None,
+        }
+    }
+}
+
+impl Transfer {
+    fn after_ack(&self, cursor: CopyCursor, now: Time) -> Self {
+        let Self { chunk_bytes: mut bytes, mut min_rtt, mut base_timeout, probed_at, .. } = *self;
+        let elapsed = self.in_flight.map_or(MAX_RETRY_BACKOFF, |(at, _)| now.since(at));
+        let mut fast_rtt = FAST_ACK;
+        if self.timed_out {
+            // Karn's algorithm: an acknowledgement after a retransmission gives no RTT sample.
+            min_rtt = MAX_RETRY_BACKOFF;
+            if bytes == MIN_CHUNK_BYTES {
+                base_timeout = base_timeout.scaled(200).min(RETRY_INTERVAL.scaled(400));
+            }
+        } else if cursor != self.cursor {
+            // Compare with the minimum RTT, since distant links are slow at any chunk size.
+            min_rtt = min_rtt.min(elapsed);
+            fast_rtt = min_rtt.scaled(125).min(base_timeout).max(FAST_ACK);
+            base_timeout = base_timeout.min(elapsed.scaled(200)).max(RETRY_INTERVAL);
+        }
+        if elapsed < fast_rtt {
+            bytes = (bytes * 2).min(MAX_CHUNK_BYTES);
+        }
+        Self {
+            cursor,
+            chunk_bytes: bytes,
+            min_rtt,
+            base_timeout,
+            retry_backoff: base_timeout,
+            probed_at,
+            ..Self::default()
+        }
+    }
+
+    /// Accounts for acknowledged dual writes.
+    pub(super) fn advance_cursor(&mut self, cursor: CopyCursor) {
+        if cursor.round == self.cursor.round
+            && cursor.last_key.is_none()
+            && cursor.from_version > self.cursor.from_version
+        {
+            self.cursor = cursor;
+        }
+    }
+}
+
+impl Server {
+    pub(super) fn send_outgoing(&mut self, store: &GroupStore, ctx: &mut ProcessContext<'_>) {
+        for outgoing in store.outgoing_shards() {
+            // The abort may come too late, so keep copying.
+            if self.migration_control.is_cancelled(outgoing.shard, outgoing.epoch) {
+                self.send_abort((outgoing.shard, outgoing.epoch), outgoing.to, ctx);
+            }
+            self.send_next_chunk(outgoing, true, ctx);
+        }
+    }
+
+    /// Advances any pre-copy. Returns true once the group may stop serving the shards that it loses
+    /// in `next`.
+    pub(super) fn prepare_cutover(
+        &mut self,
+        group: GroupId,
+        store: &GroupStore,
+        next: &Configuration,
+        ctx: &mut ProcessContext<'_>,
+    ) -> bool {
+        let Some(current) = store.configuration() else { return true };
+        let moves = current.moves(next);
+        let (mut may_stop, mut may_pause) = (true, true);
+        for &(shard, from, to) in moves.iter().filter(|(_, from, _)| *from == Some(group)) {
+            let (Some(to), Some(local)) = (to, store.shard(shard)) else { continue };
+            if local.phase != ShardPhase::Serving {
+                continue;
+            }
+            let key = (shard, next.epoch);
+            if store.is_cancelled(shard, next.epoch) {
+                continue;
+            }
+            if self.migration_control.is_cancelled(shard, next.epoch)
+                || self.migration_control.is_paused(shard)
+            {
+                (may_stop, may_pause) = (false, false);
+                self.suspend_transfer(group, key, ctx);
+                if self.migration_control.is_cancelled(shard, next.epoch) {
+                    self.send_abort(key, to, ctx);
+                }
+                continue;
+            }
+            let transfer = self.transfers.entry(key).or_default();
+            // Avoid a deadlock between groups that exchange shards.
+            let awaited = transfer.awaited || moves.iter().any(|(_, from, _)| *from == Some(to));
+            let (strategy, cursor) = (self.config.strategy.protocol(), transfer.cursor.clone());
+            let truncates = self.drops_tail(&cursor) && awaited;
+            if truncates || strategy.can_cut_over(&local.data, &cursor, awaited) {
+                continue;
+            }
+            may_pause &= strategy.should_pause_writes(&local.data, &cursor, awaited);
+            may_stop = false;
+            let (epoch, data) = (next.epoch, local.data.clone());
+            self.send_next_chunk(
+                &OutgoingShard { shard, epoch, from: from.unwrap_or(group), to, data },
+                false,
+                ctx,
+            );
+        }
+        if !may_stop && may_pause {
+            // All shards of an epoch cut over together.
+            for (shard, ..) in moves.iter().filter(|(_, from, _)| *from == Some(group)) {
+                self.pause_writes(group, *shard, ctx.now);
+            }
+        }
+        may_stop
+    }
+
+    fn send_next_chunk(
+        &mut self,
+        outgoing: &OutgoingShard,
+        stopped: bool,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let key = (outgoing.shard, outgoing.epoch);
+        let mut transfer = self.transfers.get(&key).cloned().unwrap_or_default();
+        if let Some((at, _)) = transfer.in_flight {
+            if ctx.now.since(at) < transfer.retry_backoff {
+                return;
+            }
+            // Timed out; the target's leader may have changed.
+            transfer.retry_backoff = Duration(transfer.retry_backoff.0 * 2).min(MAX_RETRY_BACKOFF);
+            transfer.chunk_bytes = (transfer.chunk_bytes / 4).max(MIN_CHUNK_BYTES);
+            (transfer.in_flight, transfer.timed_out) = (None, true);
+            // Rotate once for all transfers to that node, or three transfers over three replicas
+            // would each retry the same node.
+            if self.presumed_leader(outgoing.to, ctx.id) == transfer.to.map(|(_, node)| node) {
+                self.rotate_leader(outgoing.to);
+            }
+        }
+        let is_backfill =
+            self.config.strategy == MigrationStrategy::OnDemand && transfer.cursor.round > 0;
+        // The tail of a pre-copy is never throttled. Stop-and-copy is, which extends its downtime.
+        let is_throttled =
+            !stopped || is_backfill || self.config.strategy.protocol().copies_offline();
+        let budget = match is_throttled {
+            true if self.migration_control.is_paused(outgoing.shard) => None,
+            true => self.fair_budget(&mut transfer, ctx),
+            false => Some(transfer.chunk_bytes),
+        };
+        let Some(budget) = budget else {
+            self.transfers.insert(key, transfer);
+            return;
+        };
+        let (stream, strategy) = (self.streams.get(&key), self.config.strategy.protocol());
+        let from = CopySource {
+            data: &outgoing.data,
+            stream,
+            first_dual_write: self.first_unacked_version(key),
+        };
+        let mut batch = strategy.next_batch(from, &transfer.cursor, stopped, budget);
+        if let Some(batch) = &mut batch
+            && stopped
+            && self.drops_tail(&transfer.cursor)
+        {
+            *batch = CopyBatch::handoff_only(&outgoing.data, &transfer.cursor);
+        }
+        if let Some(batch) = batch
+            && let Some(to) =
+                transfer.leader_hint.or_else(|| self.presumed_leader(outgoing.to, ctx.id))
+        {
+            let sum = (self.config.verifies && batch.is_final)
+                .then(|| checksum(outgoing.data.all_versions()));
+            let chunk =
+                MigrationChunk { checksum: sum, ..build_chunk(outgoing, &transfer.cursor, batch) }
+                    .limit_clients(budget.max(MIN_CHUNK_BYTES));
+            let (is_probe, bytes) = (chunk.is_probe(), chunk.bytes());
+            let in_flight_bytes = self.in_flight_bytes(ctx.now);
+            let is_recent =
+                transfer.probed_at.is_some_and(|at| ctx.now.since(at) < self.config.poll_interval);
+            if is_probe && is_recent
+                || in_flight_bytes > 0 && in_flight_bytes + bytes > MAX_IN_FLIGHT_BYTES
+            {
+                self.transfers.insert(key, transfer);
+                return;
+            }
+            transfer.probed_at = is_probe.then_some(ctx.now).or(transfer.probed_at);
+            (transfer.in_flight, transfer.to, transfer.leader_hint) =
+                (Some((ctx.now, bytes)), Some((outgoing.to, to)), None);
+            self.transfers.insert(key, transfer);
+            if is_throttled {
+                self.consume_budget(bytes, ctx);
+            }
+            self.send_chunk(to, chunk, ctx);
+        } else {
+            self.transfers.insert(key, transfer);
+        }
+    }
+
+    /// Retransmissions yield to transfers that have waited longer. Their acknowledgement may depend
+    /// on those transfers, which they would otherwise starve.
+    fn fair_budget(
+        &mut self,
+        transfer: &mut Transfer,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Option<u64> {
+        let (now, recent_window) = (ctx.now, self.config.poll_interval.scaled(200));
+        let since = transfer.queued.map_or(now, |(first, _)| first);
+        let queue = || self.transfers.values().filter_map(|it| it.queued);
+        let yields = transfer.to.is_some()
+            && queue().any(|(first, last)| first < since && now.since(last) <= recent_window);
+        let budget = self.throttle_budget(transfer.chunk_bytes, ctx).filter(|_| !yields);
+        transfer.queued = budget.is_none().then_some((since, now));
+        budget
+    }
+
+    /// Planted bugs: true if writes missing at cutover are assumed delivered and never sent.
+    fn drops_tail(&self, cursor: &CopyCursor) -> bool {
+        let (bugs, strategy) = (self.config.bugs, self.config.strategy);
+        let is_enabled = match strategy {
+            MigrationStrategy::DualWrite => bugs.contains(Bug::EarlyDualWrite),
+            MigrationStrategy::AtomicSlot => bugs.contains(Bug::CutStream),
+            MigrationStrategy::StopCopy
+            | MigrationStrategy::CatchUp
+            | MigrationStrategy::OnDemand => false,
+        };
+        is_enabled && cursor.round > 0 && cursor.last_key.is_none()
+    }
+
+    /// Chunks older than `RETRY_INTERVAL` are presumed lost.
+    fn in_flight_bytes(&self, now: Time) -> u64 {
+        let in_flight = self.transfers.values().filter_map(|it| it.in_flight);
+        in_flight.filter(|(at, _)| now.since(*at) < RETRY_INTERVAL).map(|(_, bytes)| bytes).sum()
+    }
+
+    fn send_chunk(&mut self, to: NodeId, chunk: MigrationChunk, ctx: &mut ProcessContext<'_>) {
+        let chunk = Rc::new(chunk);
+        if chunk.start == CopyCursor::default() {
+            ctx.trace(ShardEvent::MigrationStarted(chunk.clone()));
+        }
+        self.send_or_loopback(to, Message::Chunk(chunk.clone()), ctx);
+        if self.config.bugs.contains(Bug::DeleteEarly) {
+            let release = ShardCommand::Release(chunk.shard, chunk.epoch);
+            self.propose(chunk.from, release, ctx.now);
+        }
+    }
+
+    /// Prefers the local replica's knowledge to hints.
+    pub(super) fn presumed_leader(&self, group: GroupId, self_id: NodeId) -> Option<NodeId> {
+        if self.local_leader(group).is_some() {
+            return Some(self_id);
+        }
+        let hinted = || self.leaders.get(&group).copied();
+        let first = || self.machines(group).first().copied();
+        self.remote_leader(group, self_id).or_else(hinted).or_else(first)
+    }
+
+    pub(super) fn rotate_leader(&mut self, group: GroupId) {
+        let machines = self.machines(group);
+        let current = self.leaders.get(&group);
+        let at = machines.iter().position(|it| Some(it) == current).unwrap_or(0);
+        if let Some(next) = machines.get((at + 1) % machines.len().max(1)) {
+            self.leaders.insert(group, *next);
+        }
+    }
+
+    /// Resends pending messages to the new leader immediately.
+    pub(super) fn on_redirect(
+        &mut self,
+        group: GroupId,
+        leader: Option<NodeId>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(leader) = leader else { return };
+        // Pin the hint: while a chunk is throttled, another transfer's timeout could rotate the
+        // leader away again.
+        for transfer in
+            self.transfers.values_mut().filter(|_| self.migration_control.rate_limit.is_some())
+        {
+            if transfer.to.is_some_and(|(to, _)| to == group) {
+                transfer.leader_hint = Some(leader);
+            }
+        }
+        if self.leaders.insert(group, leader) == Some(leader) {
+            return;
+        }
+        for transfer in self.transfers.values_mut() {
+            (transfer.in_flight, transfer.retry_backoff) = (None, transfer.base_timeout);
+        }
+        self.abort_sent_at.clear();
+        self.resend_dual_writes(group, ctx);
+        self.reconcile_all(ctx);
+    }
+
+    pub(super) fn on_chunk_ack(
+        &mut self,
+        key: (ShardId, u32),
+        (cursor, awaited): (CopyCursor, bool),
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(transfer) = self.transfers.get_mut(&key) else { return };
+        if let Some(stream) = self.streams.get_mut(&key) {
+            stream.truncate_before(cursor.from_version);
+        }
+        *transfer = Transfer { awaited, ..transfer.after_ack(cursor, ctx.now) };
+        // Other transfers may be waiting for in-flight capacity.
+        self.reconcile_all(ctx);
+    }
+
+    pub(super) fn on_migration_complete(
+        &mut self,
+        group: GroupId,
+        key: (ShardId, u32),
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if self.local_leader(group).is_some() {
+            self.propose(group, ShardCommand::Release(key.0, key.1), ctx.now);
+        }
+        if let Some(transfer) = self.transfers.get_mut(&key) {
+            // Suppress retransmission while the release commits.
+            transfer.in_flight = Some((ctx.now, 0));
+            self.reconcile_all(ctx);
+        }
+    }
+
+    pub(super) fn on_fetch(
+        &mut self,
+        to: NodeId,
+        group: GroupId,
+        (shard, epoch): (ShardId, u32),
+        key: &shardlab_storage::Key,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(member) = self.local_leader(group) else {
+            let leader = self.remote_leader(group, ctx.id);
+            return self.send_or_loopback(to, Message::Redirect { group, leader }, ctx);
+        };
+        let predicate = |it: &&Rc<OutgoingShard>| (it.shard, it.epoch) == (shard, epoch);
+        let Some(outgoing) = member.state().store.outgoing_shards().find(predicate).cloned() else {
+            return;
+        };
+        let items: Vec<_> = outgoing
+            .data
+            .old_versions(key)
+            .iter()
+            .chain(outgoing.data.item(key))
+            .cloned()
+            .collect();
+        let cursor = CopyCursor::default();
+        let batch = CopyBatch { items, end: cursor.clone(), handoff: None, is_final: false };
+        let chunk = MigrationChunk {
+            requested_key: Some(key.clone()),
+            ..build_chunk(&outgoing, &cursor, batch)
+        };
+        self.send_or_loopback(to, Message::Chunk(Rc::new(chunk)), ctx);
+    }
+}
+
+fn build_chunk(outgoing: &OutgoingShard, start: &CopyCursor, batch: CopyBatch) -> MigrationChunk {
+    let OutgoingShard { shard, epoch, from, to, ref data } = *outgoing;
+    let CopyBatch { items, end: upto, handoff, is_final } = batch;
+    let backdated = data.backdated(&items);
+    let (start, items, keys) = (start.clone(), items.into(), data.key_count());
+    let (requested_key, is_dual_write, sum) = (None, false, None);
+    MigrationChunk {
+        shard,
+        epoch,
+        from,
+        to,
+        start,
+        end: upto,
+        items,
+        backdated,
+        clients: None,
+        handoff,
+        is_final,
+        requested_key,
+        total_keys: keys,
+        is_dual_write,
+        checksum: sum,
+    }
+}

@@ -1,0 +1,297 @@
+//! The target side of a migration.
+//!
+//! The leader proposes each chunk that continues the copy and acknowledges it with the committed
+//! cursor, which any later leader can also report. Requests for missing keys block while those keys
+//! are fetched.
+
+use super::{RETRY_INTERVAL, Server, Task};
+use crate::app::{ApplyResult, ShardCommand};
+use crate::chunk::MigrationChunk;
+use crate::configuration::ShardId;
+use crate::data::ClientRequest;
+use crate::machine::ProcessContext;
+use crate::message::{Message, ShardEvent};
+use crate::store::GroupStore;
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::host::GroupId;
+
+/// By then the client is expected to have retried.
+const MAX_BLOCK_TIME: Duration = Duration::seconds(1);
+
+#[derive(Clone, Debug)]
+pub(super) struct BlockedRequest {
+    group: GroupId,
+    shard: ShardId,
+    client: NodeId,
+    request: Rc<ClientRequest>,
+    since: Time,
+    fetched_at: Time,
+    /// If set, the request waits for the whole shard at this epoch.
+    epoch: Option<u32>,
+}
+
+impl Server {
+    pub(super) fn on_chunk(
+        &mut self,
+        from: NodeId,
+        on_chunk: &Rc<MigrationChunk>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let group = on_chunk.to;
+        let Some(member) = self.local_leader(group) else {
+            let leader = self.remote_leader(group, ctx.id);
+            return self.send_or_loopback(from, Message::Redirect { group, leader }, ctx);
+        };
+        let store = member.state().store.clone();
+        let key = (on_chunk.shard, on_chunk.epoch);
+        if on_chunk.requested_key.is_some() {
+            return self.propose(group, ShardCommand::Install(on_chunk.clone()), ctx.now);
+        }
+        if self.configurations.len() < on_chunk.epoch as usize {
+            self.request_configurations(ctx);
+        }
+        let is_over = store.has_received(key.0, key.1) || store.has_aborted(key.0, key.1);
+        if on_chunk.is_dual_write && !is_over {
+            self.incoming_dual_writes.push((from, on_chunk.clone()));
+            return self.propose(group, ShardCommand::Install(on_chunk.clone()), ctx.now);
+        }
+        let is_next = store.accepts(on_chunk) && !on_chunk.is_probe();
+        if is_over || !is_next {
+            return self.ack_chunk(from, on_chunk, &store, ctx);
+        }
+        self.pending_chunks.insert(key, (from, on_chunk.clone()));
+        self.propose_chunks(group, &store, ctx.now);
+    }
+
+    /// A handoff chunk is deferred until the group has adopted its epoch.
+    pub(super) fn propose_chunks(&mut self, group: GroupId, store: &GroupStore, now: Time) {
+        let is_due = |chunk: &MigrationChunk| {
+            chunk.to == group
+                && (chunk.handoff.is_none()
+                    || chunk.epoch == store.epoch() && store.awaits(chunk.shard))
+        };
+        let due = self.pending_chunks.values().filter(|(_, chunk)| is_due(chunk));
+        let chunks: Vec<Rc<MigrationChunk>> = due.map(|(_, chunk)| chunk.clone()).collect();
+        for chunk in chunks {
+            self.propose(group, ShardCommand::Install(chunk), now);
+        }
+    }
+
+    pub(super) fn acknowledge(
+        &mut self,
+        group: GroupId,
+        result: &ApplyResult,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if self.config.features.forwards
+            && matches!(result, ApplyResult::Adopted(_) | ApplyResult::OutgoingAborted(..))
+        {
+            self.unblock_requests(group);
+        }
+        let chunk = match result {
+            ApplyResult::Installed(it) => &it.chunk,
+            ApplyResult::Copied(chunk) | ApplyResult::ChecksumMismatch(chunk) => chunk,
+            ApplyResult::Released(outgoing, _) => {
+                self.transfers.remove(&(outgoing.shard, outgoing.epoch));
+                self.streams.remove(&(outgoing.shard, outgoing.epoch));
+                return;
+            }
+            ApplyResult::IncomingAborted(shard, epoch) => {
+                self.pending_chunks.remove(&(*shard, *epoch));
+                return self.send_aborted((*shard, *epoch), ctx);
+            }
+            ApplyResult::Adopted(it) => {
+                self.reset_load(group, &it.configuration);
+                return self.end_pause(group, it.configuration.epoch, ctx);
+            }
+            _ => return,
+        };
+        if chunk.is_dual_write {
+            return self.ack_dual_write(chunk, ctx);
+        }
+        self.unblock_requests(chunk.to);
+        let key = (chunk.shard, chunk.epoch);
+        if chunk.requested_key.is_none()
+            && let Some((from, _)) = self.pending_chunks.remove(&key)
+            && let Some(member) = self.host.member(chunk.to)
+        {
+            let store = member.state().store.clone();
+            self.ack_chunk(from, chunk, &store, ctx);
+        }
+    }
+
+    fn ack_dual_write(&mut self, chunk: &Rc<MigrationChunk>, ctx: &mut ProcessContext<'_>) {
+        let Some(member) = self.host.member(chunk.to) else { return };
+        let cursor = member.state().store.copy_cursor(chunk.shard, chunk.epoch);
+        let version = chunk.items.first().map_or(0, |item| item.version.0);
+        let predicate =
+            |(_, other): &(NodeId, Rc<MigrationChunk>)| Rc::ptr_eq(other, chunk) || other == chunk;
+        let (done, remaining): (Vec<_>, Vec<_>) =
+            core::mem::take(&mut self.incoming_dual_writes).into_iter().partition(predicate);
+        self.incoming_dual_writes = remaining;
+        for (to, it) in done {
+            let (group, shard, epoch) = (it.from, it.shard, it.epoch);
+            let cursor = Box::new(cursor.clone());
+            self.send_or_loopback(
+                to,
+                Message::DualWriteAck { group, shard, epoch, version, cursor },
+                ctx,
+            );
+        }
+    }
+
+    fn ack_chunk(
+        &mut self,
+        to: NodeId,
+        chunk: &MigrationChunk,
+        store: &GroupStore,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let MigrationChunk { shard, epoch, from: group, .. } = *chunk;
+        if store.has_aborted(shard, epoch) {
+            return self.send_or_loopback(
+                to,
+                Message::MigrationAborted { group, shard, epoch },
+                ctx,
+            );
+        }
+        let message = match store.has_received(shard, epoch) {
+            true => Message::MigrationComplete { group, shard, epoch },
+            false => {
+                let (cursor, awaited) = (store.copy_cursor(shard, epoch), store.epoch() == epoch);
+                Message::ChunkAck { group, shard, epoch, cursor: Box::new(cursor), awaited }
+            }
+        };
+        self.send_or_loopback(to, message, ctx);
+    }
+
+    /// Drops chunks made obsolete by a leader change or by progress.
+    pub(super) fn prune_pending_chunks(&mut self) {
+        let mut pending = core::mem::take(&mut self.pending_chunks);
+        pending.retain(|(shard, epoch), (_, chunk)| {
+            let member = self.local_leader(chunk.to);
+            member.is_some_and(|it| {
+                let store = &it.state().store;
+                !store.has_received(*shard, *epoch) && store.accepts(chunk)
+            })
+        });
+        self.pending_chunks = pending;
+        let mut dual_writes = core::mem::take(&mut self.incoming_dual_writes);
+        dual_writes.retain(|(_, chunk)| self.local_leader(chunk.to).is_some());
+        self.incoming_dual_writes = dual_writes;
+    }
+
+    // --- Blocked requests ---
+
+    pub(super) fn block_on_key(
+        &mut self,
+        client: NodeId,
+        (group, shard): (GroupId, ShardId),
+        request: &Rc<ClientRequest>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let is_known = |it: &BlockedRequest| (it.client, it.request.op) == (client, request.op);
+        if self.blocked.iter().any(is_known) {
+            return;
+        }
+        let key = request.operation.key.clone();
+        ctx.trace(ShardEvent::AwaitingKey { group, shard, key });
+        let (since, fetched_at) = (ctx.now, ctx.now);
+        let blocked = BlockedRequest {
+            group,
+            shard,
+            client,
+            request: request.clone(),
+            since,
+            fetched_at,
+            epoch: None,
+        };
+        self.fetch_key(&blocked, ctx);
+        self.blocked.push(blocked);
+    }
+
+    pub(super) fn block_on_shard(
+        &mut self,
+        client: NodeId,
+        (group, shard): (GroupId, ShardId),
+        request: &Rc<ClientRequest>,
+        epoch: u32,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        if self.configurations.len() < epoch as usize {
+            self.request_configurations(ctx);
+        }
+        self.blocked.retain(|it| (it.client, it.request.op) != (client, request.op));
+        let (since, fetched_at, epoch) = (ctx.now, ctx.now, Some(epoch));
+        self.blocked.push(BlockedRequest {
+            group,
+            shard,
+            client,
+            request: request.clone(),
+            since,
+            fetched_at,
+            epoch,
+        });
+    }
+
+    fn fetch_key(&mut self, blocked: &BlockedRequest, ctx: &mut ProcessContext<'_>) {
+        let Some(member) = self.local_leader(blocked.group) else { return };
+        let store = &member.state().store;
+        let key = blocked.request.operation.key.clone();
+        let Some(group) = store.fetch_source(blocked.shard, &key) else { return };
+        let epoch = store.epoch();
+        if let Some(to) = self.presumed_leader(group, ctx.id) {
+            self.send_or_loopback(
+                to,
+                Message::Fetch { group, shard: blocked.shard, epoch, key },
+                ctx,
+            );
+        }
+    }
+
+    fn unblock_requests(&mut self, group: GroupId) {
+        if self.blocked.is_empty() {
+            return;
+        }
+        let Some(member) = self.host.member(group) else { return };
+        let store = &member.state().store;
+        let waits = |it: &BlockedRequest| match it.epoch {
+            _ if it.group != group => true,
+            Some(epoch) => store.epoch() < epoch || store.awaits(it.shard),
+            None => store.fetch_source(it.shard, &it.request.operation.key).is_some(),
+        };
+        let (blocked, free): (Vec<BlockedRequest>, Vec<BlockedRequest>) =
+            core::mem::take(&mut self.blocked).into_iter().partition(waits);
+        self.blocked = blocked;
+        self.tasks.extend(free.into_iter().map(|it| Task::Client(it.client, it.group, it.request)));
+    }
+
+    pub(super) fn retry_fetches(&mut self, ctx: &mut ProcessContext<'_>) {
+        let now = ctx.now;
+        self.blocked.retain(|it| now.since(it.since) < MAX_BLOCK_TIME);
+        for at in 0..self.blocked.len() {
+            if now.since(self.blocked[at].fetched_at) >= RETRY_INTERVAL {
+                self.blocked[at].fetched_at = now;
+                let blocked = self.blocked[at].clone();
+                self.fetch_key(&blocked, ctx);
+            }
+        }
+    }
+
+    pub(super) fn send_or_loopback(
+        &mut self,
+        to: NodeId,
+        message: Message,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        match message {
+            // A redirect to self adds nothing; a later retry handles it.
+            Message::Redirect { .. } if to == ctx.id => {}
+            _ if to == ctx.id => self.receive(to, message, ctx),
+            _ => ctx.send(to, message),
+        }
+    }
+}

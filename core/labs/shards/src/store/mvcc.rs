@@ -1,0 +1,62 @@
+//! Snapshot reads and MVCC garbage collection.
+
+use super::{GroupStore, ShardPhase};
+use crate::configuration::ShardId;
+use crate::data::{ClientRequest, MvccTimestamp, ReadWindow};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_runtime::client::{Op, OpKind, Outcome, ScanRows};
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct SnapshotRead {
+    pub shard: ShardId,
+    pub operation: Op,
+    pub at: MvccTimestamp,
+    /// Refused if `at` is below the GC horizon.
+    pub outcome: Outcome,
+    pub horizon: MvccTimestamp,
+}
+
+impl core::hash::Hash for SnapshotRead {
+    fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
+        (self.shard, self.at, &self.outcome).hash(state);
+    }
+}
+
+impl GroupStore {
+    /// Fails with the shard ID if the data is not here. Snapshot reads need no deduplication.
+    pub fn read_at(
+        &mut self,
+        request: &ClientRequest,
+        at: MvccTimestamp,
+    ) -> Result<SnapshotRead, ShardId> {
+        let (shard, key) = (self.shard_for(request), &request.operation.key);
+        let next = self.end_key(shard);
+        let is_available = self.serves(shard) && self.fetch_source(shard, key).is_none();
+        let local = self.shards.get_mut(&shard).filter(|_| is_available).ok_or(shard)?;
+        let data = Rc::make_mut(&mut local.data);
+        let found = match request.operation.verb {
+            OpKind::Scan(_) if matches!(local.phase, ShardPhase::Fetching(_)) => return Err(shard),
+            OpKind::Scan(count) => data.scan_at(key, count, at).map(|items| {
+                Outcome::Rows(ScanRows::new(key, items, next, Vec::from([shard.0.into()])))
+            }),
+            _ => data.get_at(key, at),
+        };
+        let (outcome, horizon) = (found.unwrap_or(Outcome::Refused), data.window().gc_horizon);
+        Ok(SnapshotRead { shard, operation: request.operation.clone(), at, outcome, horizon })
+    }
+
+    #[must_use]
+    pub fn has_garbage(&self, horizon: MvccTimestamp) -> bool {
+        self.shards
+            .values()
+            .any(|it| it.data.history_size().0 > 0 && it.data.window().gc_horizon < horizon)
+    }
+
+    /// Returns the number of versions dropped.
+    pub fn collect_garbage(&mut self, horizon: MvccTimestamp) -> u64 {
+        let window = ReadWindow { gc_horizon: horizon, max_read_ts: horizon };
+        let old = self.shards.values_mut().filter(|it| it.data.history_size().0 > 0);
+        old.map(|it| Rc::make_mut(&mut it.data).advance_window(window)).sum()
+    }
+}

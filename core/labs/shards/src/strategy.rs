@@ -1,0 +1,301 @@
+//! Shard migration strategies.
+//!
+//! All use the same chunks and cursor (`chunk`). They differ in when the source stops serving and
+//! in what is sent first. The target is unaware of the strategy.
+
+use super::chunk::CopyCursor;
+use super::data::{HandoffState, ShardData, is_next_version};
+use super::stream::WriteStream;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_storage::Item;
+
+/// Approximate limit, to bound head-of-line blocking.
+pub const MAX_CHUNK_BYTES: u64 = 32 << 10;
+const CUTOVER_LAG_BYTES: u64 = 2 << 10;
+const PAUSE_LAG_BYTES: u64 = 16 << 10;
+/// Forces a cutover, since clients may write as fast as the copy proceeds.
+const MAX_ROUNDS: u32 = 8;
+
+#[derive(Clone, Debug)]
+pub struct CopyBatch {
+    pub items: Vec<Item>,
+    pub end: CopyCursor,
+    pub handoff: Option<Rc<HandoffState>>,
+    pub is_final: bool,
+}
+
+impl CopyBatch {
+    /// A final batch that claims all keys were copied. Used by planted bugs.
+    #[must_use]
+    pub fn handoff_only(data: &ShardData, cursor: &CopyCursor) -> Self {
+        let upto = data.version();
+        let upto = CopyCursor {
+            round: cursor.round + 1,
+            from_version: upto + 1,
+            upto_version: upto,
+            last_key: None,
+            ..*cursor
+        };
+        finish_batch(data, Vec::new(), upto, true)
+    }
+}
+
+pub trait MigrationProtocol {
+    /// True if the source may stop serving. `awaited` means that the target has adopted the epoch.
+    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool;
+
+    /// `stopped` means that the source no longer serves the shard, so its data is frozen.
+    fn next_batch(
+        &self,
+        source: CopySource<'_>,
+        cursor: &CopyCursor,
+        stopped: bool,
+        max_bytes: u64,
+    ) -> Option<CopyBatch>;
+
+    fn copies_offline(&self) -> bool {
+        false
+    }
+
+    fn uses_dual_writes(&self) -> bool {
+        false
+    }
+
+    fn uses_stream(&self) -> bool {
+        false
+    }
+
+    fn should_pause_writes(&self, _: &ShardData, _: &CopyCursor, _: bool) -> bool {
+        false
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct CopySource<'d> {
+    pub data: &'d ShardData,
+    pub stream: Option<&'d WriteStream>,
+    /// Writes from this version on were sent individually.
+    pub first_dual_write: Option<u64>,
+}
+
+fn lag_within(data: &ShardData, cursor: &CopyCursor, max_bytes: u64) -> bool {
+    data.next_batch(cursor, max_bytes).is_some_and(|(_, upto)| upto.covers(data))
+}
+
+/// Attaches the handoff state if this is the final batch.
+fn finish_batch(data: &ShardData, items: Vec<Item>, upto: CopyCursor, stopped: bool) -> CopyBatch {
+    let is_final = stopped && upto.covers(data);
+    CopyBatch { items, end: upto, handoff: is_final.then(|| Rc::new(data.handoff())), is_final }
+}
+
+fn scan_batch(
+    data: &ShardData,
+    cursor: &CopyCursor,
+    stopped: bool,
+    max_bytes: u64,
+) -> Option<CopyBatch> {
+    let (items, upto) = data.next_batch(cursor, max_bytes)?;
+    Some(finish_batch(data, items, upto, stopped))
+}
+
+/// Stop-and-copy: downtime is proportional to shard size.
+struct StopCopy;
+
+impl MigrationProtocol for StopCopy {
+    fn copies_offline(&self) -> bool {
+        true
+    }
+
+    fn can_cut_over(&self, _: &ShardData, _: &CopyCursor, _: bool) -> bool {
+        true
+    }
+
+    fn next_batch(
+        &self,
+        source: CopySource<'_>,
+        cursor: &CopyCursor,
+        stopped: bool,
+        max_bytes: u64,
+    ) -> Option<CopyBatch> {
+        if stopped { scan_batch(source.data, cursor, stopped, max_bytes) } else { None }
+    }
+}
+
+/// Iterative pre-copy: sends the shard and then deltas while serving, and cuts over once the lag is
+/// small.
+struct CatchUp;
+
+impl MigrationProtocol for CatchUp {
+    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool {
+        awaited && (cursor.round >= MAX_ROUNDS || lag_within(data, cursor, CUTOVER_LAG_BYTES))
+    }
+
+    fn next_batch(
+        &self,
+        source: CopySource<'_>,
+        cursor: &CopyCursor,
+        stopped: bool,
+        max_bytes: u64,
+    ) -> Option<CopyBatch> {
+        scan_batch(source.data, cursor, stopped, max_bytes)
+    }
+}
+
+/// Post-copy: the target serves immediately, fetches missing keys on demand and backfills the rest.
+struct OnDemand;
+
+impl MigrationProtocol for OnDemand {
+    fn can_cut_over(&self, _: &ShardData, _: &CopyCursor, _: bool) -> bool {
+        true
+    }
+
+    fn next_batch(
+        &self,
+        source: CopySource<'_>,
+        cursor: &CopyCursor,
+        stopped: bool,
+        max_bytes: u64,
+    ) -> Option<CopyBatch> {
+        let data = source.data;
+        match (stopped, cursor.round) {
+            (false, _) => None,
+            (true, 0) => {
+                let upto = CopyCursor { round: 1, ..CopyCursor::default() };
+                let handoff = Some(Rc::new(data.handoff()));
+                Some(CopyBatch { items: Vec::new(), end: upto, handoff, is_final: false })
+            }
+            (true, _) => {
+                Some(CopyBatch { handoff: None, ..scan_batch(data, cursor, stopped, max_bytes)? })
+            }
+        }
+    }
+}
+
+/// Pre-copy with each write sent synchronously to both groups.
+struct DualWrite;
+
+impl MigrationProtocol for DualWrite {
+    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool {
+        CatchUp.can_cut_over(data, cursor, awaited)
+    }
+
+    fn next_batch(
+        &self,
+        source: CopySource<'_>,
+        cursor: &CopyCursor,
+        stopped: bool,
+        max_bytes: u64,
+    ) -> Option<CopyBatch> {
+        let is_sent = source.first_dual_write.is_some_and(|first| {
+            cursor.from_version >= first || is_next_version(cursor.from_version, first)
+        });
+        if !stopped && cursor.round > 0 && cursor.last_key.is_none() && is_sent {
+            // Nothing to send; probe the target's cursor.
+            let (items, upto) = (Vec::new(), cursor.clone());
+            return Some(CopyBatch { items, end: upto, handoff: None, is_final: false });
+        }
+        scan_batch(source.data, cursor, stopped, max_bytes)
+    }
+
+    fn uses_dual_writes(&self) -> bool {
+        true
+    }
+}
+
+/// A snapshot followed by an ordered write stream. Writes pause while the stream drains, then
+/// ownership changes. Modelled on slot migration in Redis 8 and Dragonfly.
+struct AtomicSlot;
+
+impl MigrationProtocol for AtomicSlot {
+    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool {
+        // An empty shard never advances the cursor.
+        let is_caught_up =
+            |(items, upto): (Vec<Item>, CopyCursor)| items.is_empty() && upto.covers(data);
+        awaited && data.next_batch(cursor, 0).is_some_and(is_caught_up)
+    }
+
+    fn next_batch(
+        &self,
+        source: CopySource<'_>,
+        cursor: &CopyCursor,
+        stopped: bool,
+        max_bytes: u64,
+    ) -> Option<CopyBatch> {
+        let streamed = source.stream.and_then(|stream| stream.next_batch(cursor, max_bytes));
+        // A new leader has no stream and scans for the delta instead.
+        let Some((items, upto)) = streamed else {
+            return scan_batch(source.data, cursor, stopped, max_bytes);
+        };
+        Some(finish_batch(source.data, items, upto, stopped))
+    }
+
+    fn uses_stream(&self) -> bool {
+        true
+    }
+
+    fn should_pause_writes(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool {
+        awaited
+            && cursor.round > 0
+            && cursor.last_key.is_none()
+            && lag_within(data, cursor, PAUSE_LAG_BYTES)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[repr(u8)]
+pub enum MigrationStrategy {
+    #[default]
+    StopCopy = 0,
+    CatchUp = 1,
+    OnDemand = 2,
+    DualWrite = 3,
+    AtomicSlot = 4,
+}
+
+/// Each strategy with its scenario keyword and description.
+pub const STRATEGIES: &[(MigrationStrategy, &str, &str)] = &[
+    (MigrationStrategy::StopCopy, "stop-copy", "the old owner stops, then the shard is copied"),
+    (
+        MigrationStrategy::CatchUp,
+        "catch-up",
+        "the shard is copied while it is served, then what was written since",
+    ),
+    (
+        MigrationStrategy::OnDemand,
+        "on-demand",
+        "the new owner serves at once, and fetches each key that is asked for",
+    ),
+    (
+        MigrationStrategy::DualWrite,
+        "dual-write",
+        "the shard is copied while it is served, and each write goes to both owners",
+    ),
+    (
+        MigrationStrategy::AtomicSlot,
+        "atomic-slot",
+        "a snapshot goes first, then every write in order; at the end writes wait until all is there",
+    ),
+];
+
+impl MigrationStrategy {
+    #[must_use]
+    pub fn keyword(self) -> &'static str {
+        STRATEGIES
+            .iter()
+            .find(|(strategy, ..)| *strategy == self)
+            .map_or("", |(_, keyword, _)| keyword)
+    }
+
+    #[must_use]
+    pub fn protocol(self) -> &'static dyn MigrationProtocol {
+        match self {
+            Self::StopCopy => &StopCopy,
+            Self::CatchUp => &CatchUp,
+            Self::OnDemand => &OnDemand,
+            Self::DualWrite => &DualWrite,
+            Self::AtomicSlot => &AtomicSlot,
+        }
+    }
+}

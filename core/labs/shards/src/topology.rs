@@ -1,0 +1,85 @@
+//! Node topology for replica placement.
+
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use serde::{Deserialize, Serialize};
+use shardlab_base::NodeId;
+
+/// Geographic region and rack per node. Unlisted nodes share a default domain.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailureDomains(pub Rc<BTreeMap<NodeId, (u16, u16)>>);
+
+/// An empty map hashes to nothing, to keep trace hashes stable.
+impl Hash for FailureDomains {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.0.iter().for_each(|it| it.hash(state));
+    }
+}
+
+impl FailureDomains {
+    /// Counts the `others` in the node's region and in its rack.
+    fn colocated(&self, machine: NodeId, others: impl Iterator<Item = NodeId>) -> (usize, usize) {
+        let zone = |machine| self.0.get(&machine).copied().unwrap_or_default();
+        let domain = zone(machine);
+        let colocated = others.map(zone).filter(|it| it.0 == domain.0);
+        colocated.fold((0, 0), |(region, rack), it| (region + 1, rack + usize::from(it == domain)))
+    }
+
+    /// Peers that would share the moved replica's region and rack. Lower is better.
+    #[must_use]
+    pub fn colocation_after_move(
+        &self,
+        group: &[NodeId],
+        from: NodeId,
+        to: NodeId,
+    ) -> (usize, usize) {
+        self.colocated(to, group.iter().copied().filter(|it| *it != from))
+    }
+
+    /// Prefers the home node, then domain diversity, then the fewest replicas.
+    #[must_use]
+    pub fn place_replicas(
+        &self,
+        count: usize,
+        machines: &[NodeId],
+        home: Option<NodeId>,
+        replicas: &dyn Fn(NodeId) -> usize,
+    ) -> Vec<NodeId> {
+        let mut chosen: Vec<NodeId> = Vec::new();
+        for _ in 0..count {
+            let rank = |it: &NodeId| {
+                (home != Some(*it), self.colocated(*it, chosen.iter().copied()), replicas(*it), *it)
+            };
+            let next = machines.iter().copied().filter(|it| !chosen.contains(it)).min_by_key(rank);
+            chosen.extend(next);
+        }
+        chosen
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Topology {
+    pub zones: FailureDomains,
+    pub drained: Rc<[NodeId]>,
+}
+
+impl Hash for Topology {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.zones.hash(state);
+        self.drained.iter().for_each(|it| it.hash(state));
+    }
+}
+
+impl Topology {
+    #[must_use]
+    pub fn is_drained(&self, machine: NodeId) -> bool {
+        self.drained.contains(&machine)
+    }
+
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        8 * self.zones.0.len() as u64 + 4 * self.drained.len() as u64
+    }
+}

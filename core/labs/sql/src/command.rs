@@ -1,0 +1,143 @@
+//! The `run` command: `ann: run "select count(*) from orders"`. Adjacent string literals are
+//! joined.
+
+use super::fact::TableView;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::token::TokenKind;
+use shardlab_sql::Dialect;
+use shardlab_sql::parse::{RESERVED_KEYWORDS, STATEMENT_KEYWORDS, parse, without_double_quotes};
+use shardlab_sql::plan::Function;
+pub use shardlab_sql::schema_import::{ImportWarning, import_schema, needs_import};
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct SqlCommand {
+    pub client: Rc<str>,
+    /// Semicolon-separated SQL statements.
+    pub text: Rc<str>,
+}
+
+/// A cheap test for anything that could belong to a schema dump. May give false positives.
+#[must_use]
+pub fn may_be_schema_dump(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    ["create", "{", "comment on", "lock tables", "pg_catalog"].iter().any(|it| text.contains(it))
+}
+
+/// Returns the number of statements, or an error message with its byte range.
+pub fn validate(text: &str) -> Result<usize, (String, [usize; 2])> {
+    match parse(text, Dialect::Postgres) {
+        Ok(all) if all.is_empty() => Err((String::from("There is no statement yet."), [0, 0])),
+        Ok(all) => Ok(all.len()),
+        Err(error) => {
+            let range = error.span.map(|it| [it.start as usize, it.end as usize]);
+            Err((error.render(text), range.unwrap_or([text.len(); 2])))
+        }
+    }
+}
+
+/// The partial word at the end of `before` and its completions: schema names first, then keywords.
+#[must_use]
+pub fn completions<'t>(before: &'t str, tables: &[TableView]) -> (&'t str, Vec<String>) {
+    let rest = before.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
+    let (prefix, mut candidates) = (&before[rest.len()..], Vec::new());
+    if prefix.is_empty() || rest.matches('\'').count() % 2 == 1 {
+        return (prefix, candidates);
+    }
+    let lowercase = prefix.to_ascii_lowercase();
+    let mut offer = |word: &str| {
+        let word = word.to_ascii_lowercase();
+        if word.starts_with(&lowercase)
+            && word != lowercase
+            && !candidates.contains(&word)
+            && candidates.len() < 8
+        {
+            candidates.push(word);
+        }
+    };
+    let last = rest.split_whitespace().next_back().unwrap_or(";").to_ascii_lowercase();
+    if last.ends_with(';') {
+        STATEMENT_KEYWORDS.into_iter().for_each(offer);
+    } else if ["from", "join", "into", "update", "table"].contains(&&*last) {
+        tables
+            .iter()
+            .filter(|it| !it.shard_key_candidates.is_empty())
+            .for_each(|it| offer(&it.name));
+        offer("generate_series");
+    } else {
+        tables.iter().flat_map(|it| &it.shard_key_candidates).for_each(|it| offer(it));
+        RESERVED_KEYWORDS.into_iter().chain(Function::names()).for_each(offer);
+    }
+    (prefix, candidates)
+}
+
+/// The statement that reshards a table by `column`, or makes it a reference table if there is none.
+/// Reuses the product hash of other tables to stay colocated with them.
+#[must_use]
+pub fn reshard_statement(all: &[TableView], table: &TableView, column: Option<&String>) -> String {
+    let product = table.product.or_else(|| all.iter().find_map(|it| it.product));
+    let (table, using) = (&table.name, product.map_or("", |_| " using "));
+    let hash = |it| format!("hash (\"{it}\"){using}{}", product.unwrap_or_default());
+    let rule = column.map_or_else(|| String::from("reference"), hash);
+    format!("alter table \"{table}\" shard by {rule}")
+}
+
+/// Formats SQL as a `run` command with one string literal per line. Double quotes are replaced, as
+/// they would end a literal.
+#[must_use]
+pub fn to_scenario_line(client: &str, text: &str) -> String {
+    let text = without_double_quotes(text);
+    let lines = text.lines().map(str::trim_end).filter(|line| !line.is_empty());
+    let lines: Vec<String> = lines.map(|line| format!("\"{line}\"")).collect();
+    format!("{client}: run {}", lines.join(" "))
+}
+
+/// Parses the SQL after `run`, mapping error spans to scenario positions.
+pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
+    let mut text = String::new();
+    // Start offset of each literal in the SQL and in the scenario.
+    let mut literals: Vec<(usize, u32)> = Vec::new();
+    while let Some(token) = reader.peek().filter(|token| token.kind == TokenKind::Text) {
+        reader.next_token();
+        if !text.is_empty() {
+            text.push('\n');
+        }
+        literals.push((text.len(), token.start + 1));
+        text += token.unquoted();
+    }
+    if literals.is_empty() {
+        let expected = "SQL in quotation marks, such as: ann: run \"select 1\"";
+        return reader
+            .text(expected)
+            .and_then(|_| reader.fail(format!("Here should be {expected}.")));
+    }
+    let error = match parse(&text, Dialect::Postgres) {
+        Ok(statements) if statements.is_empty() => {
+            return reader.fail(String::from("There is no statement in this text."));
+        }
+        Ok(_) => return Ok(SqlCommand { client: Rc::default(), text: text.into() }),
+        Err(error) => error,
+    };
+    let scenario_offset = |offset: u32| {
+        let begins = |literal: &&(usize, u32)| literal.0 <= offset as usize;
+        let (from, start) = literals.iter().rev().find(begins).copied().unwrap_or_default();
+        start + (offset - from as u32)
+    };
+    let span = match error.span {
+        Some(span) if span.end > span.start => {
+            (scenario_offset(span.start), scenario_offset(span.end - 1) + 1)
+        }
+        // Unexpected end of input: mark the last character.
+        _ => {
+            let last = text.chars().next_back().map_or(0, char::len_utf8);
+            let end = scenario_offset(text.len() as u32);
+            (end - last as u32, end)
+        }
+    };
+    let hint = error.hint.as_ref().map(|hint| format!(" ({hint})")).unwrap_or_default();
+    reader.error_at(span, format!("SQL: {}{hint}.", error.message), None);
+    Err(shardlab_base::text::reader::ErrorReported)
+}

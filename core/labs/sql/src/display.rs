@@ -1,0 +1,249 @@
+//! Formats the lab's messages, timers and trace events.
+
+use super::message::{StatementOutcome, StatementResult};
+use super::{Message, Request, SqlEvent, Timer};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
+use shardlab_base::number::{Number, pluralize};
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_sql::shard::{ShardRequest, ShardResponse};
+
+const MAX_SQL_CHARS: usize = 90;
+
+/// Truncates long text at a word boundary, unless that would drop more than a third.
+#[must_use]
+pub fn abbreviate(text: &str) -> String {
+    let normalized: Vec<&str> = text.split_whitespace().collect();
+    let normalized = normalized.join(" ");
+    match normalized.char_indices().nth(MAX_SQL_CHARS) {
+        Some((index, _)) => {
+            let gap = normalized.as_bytes()[..=index].iter().rposition(|it| *it == b' ');
+            format!("{}…", &normalized[..gap.filter(|gap| gap * 3 >= index * 2).unwrap_or(index)])
+        }
+        None => normalized,
+    }
+}
+
+fn shard_request(shard_request: &ShardRequest) -> String {
+    match shard_request {
+        ShardRequest::DefineTable(table) => format!("there is a table {}", table.name),
+        ShardRequest::DropTable(table) => format!("forget table {table}"),
+        ShardRequest::Run(..) if shard_request.rows() == 0 => {
+            String::from("which rows do you have?")
+        }
+        ShardRequest::Run(..) => {
+            format!("which rows fit these {}?", pluralize(shard_request.rows(), "row"))
+        }
+        ShardRequest::Probe(table, _, keys) => {
+            format!("does {table} have {}?", pluralize(keys.len(), "such key"))
+        }
+        ShardRequest::Write(table, deleted, inserted) => {
+            let (deleted, inserted) =
+                (pluralize(deleted.len(), "row"), pluralize(inserted.len(), "row"));
+            format!("{table}: {deleted} out, {inserted} in")
+        }
+        ShardRequest::InTransaction(txn, request) => {
+            format!("transaction {}: {}", txn.transaction, self::shard_request(request))
+        }
+        ShardRequest::Prepare(txn_id, changes) if changes.is_empty() => {
+            format!("transaction {txn_id}: roll back")
+        }
+        ShardRequest::Prepare(txn_id, _) => format!("transaction {txn_id}: can it be committed?"),
+        ShardRequest::Commit(txn_id, ..) => format!("transaction {txn_id}: commit"),
+    }
+}
+
+#[must_use]
+pub fn message(message: &Message, _: &NodeTable) -> String {
+    match message {
+        Message::Request(request) => shard_request(&request.payload),
+        Message::Response(response) => match &*response.answer {
+            ShardResponse::Done => String::from("done"),
+            ShardResponse::Rows(_) | ShardResponse::Groups(_) => {
+                let read = pluralize(response.rows_scanned, "row");
+                format!("{}, from {read} that were read", pluralize(response.answer.rows(), "row"))
+            }
+            ShardResponse::Failed(error) => error.message.clone(),
+        },
+        Message::Scan(work) => format!("read {}", pluralize(work.rows, "row")),
+        Message::Cancel(_) => String::from("another replica has answered"),
+    }
+}
+
+#[must_use]
+pub fn timer(timer: Timer) -> &'static str {
+    match timer {
+        Timer::Timeout(_) => "a statement was to be answered by now",
+        Timer::Retransmit(_) => "ask silent shards again",
+        Timer::Hedge(_) => "ask another replica, too",
+    }
+}
+
+#[must_use]
+pub fn request(request: &Request) -> String {
+    match request {
+        Request::Run(command, _) => format!("{}: {}", command.client, abbreviate(&command.text)),
+    }
+}
+
+/// Formats node indexes as `n1 and n3`.
+#[must_use]
+pub fn node_names(shards: &[u32]) -> String {
+    let names: Vec<String> = shards.iter().map(|shard| format!("n{}", shard + 1)).collect();
+    match names.as_slice() {
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        _ => names.join(""),
+    }
+}
+
+fn is_or_are(shards: &[u32]) -> &'static str {
+    if shards.len() == 1 { "is" } else { "are" }
+}
+
+#[must_use]
+pub fn describe_outcome(outcome: &StatementOutcome) -> String {
+    let StatementOutcome { result, cost, .. } = outcome;
+    match result {
+        StatementResult::Done(reply) if reply.columns.is_empty() => reply.command_tag.clone(),
+        StatementResult::Done(reply) => {
+            let rows = pluralize(reply.rows.len(), "row");
+            match cost.shards.len() {
+                0 => rows,
+                count => format!("{rows} from {count} of {}", pluralize(cost.shard_count, "shard")),
+            }
+        }
+        StatementResult::Partial(reply, unresponsive) => {
+            let rows = pluralize(reply.rows.len(), "row");
+            format!(
+                "{rows}, but {} {} silent: their rows are missing",
+                node_names(unresponsive),
+                is_or_are(unresponsive)
+            )
+        }
+        StatementResult::Error(error) => error.message.clone(),
+        StatementResult::Silent(shards) if shards.is_empty() => {
+            String::from("no answer, as it had to wait for others")
+        }
+        StatementResult::Silent(shards) => {
+            format!("no answer, as {} {} silent", node_names(shards), is_or_are(shards))
+        }
+        StatementResult::Pending(shards) => {
+            format!(
+                "still open, as {} {} silent: it goes on",
+                node_names(shards),
+                is_or_are(shards)
+            )
+        }
+    }
+}
+
+fn join_names(clients: &[Rc<str>]) -> String {
+    clients.join(" and ")
+}
+
+#[must_use]
+pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
+    match event {
+        SqlEvent::Started(client, text) | SqlEvent::StartedInTxn(client, text, ..) => {
+            EventDescription::new(
+                TimelineLane::Network,
+                "began",
+                format!("begins for {client}: {}", abbreviate(text)),
+            )
+        }
+        SqlEvent::Completed(outcome) => {
+            let kind = match outcome.result {
+                StatementResult::Done(_) | StatementResult::Partial(..) => "answered",
+                StatementResult::Error(_) => "refused",
+                StatementResult::Silent(_) | StatementResult::Pending(_) => "unanswered",
+            };
+            let StatementOutcome { client, text, latency, .. } = &**outcome;
+            let text = format!(
+                "{client}, after {latency}: {} ({})",
+                describe_outcome(outcome),
+                abbreviate(text)
+            );
+            EventDescription::new(TimelineLane::Operation, kind, text)
+        }
+        SqlEvent::Blocked(client, text, blockers) if blockers.is_empty() => {
+            let text = format!("{client} waits for another transaction: {}", abbreviate(text));
+            EventDescription::new(TimelineLane::Operation, "waits", text)
+        }
+        SqlEvent::Blocked(client, text, blockers) => {
+            let blockers = join_names(blockers);
+            let text =
+                format!("{client} waits for the transaction of {blockers}: {}", abbreviate(text));
+            EventDescription::new(TimelineLane::Operation, "waits", text)
+        }
+        SqlEvent::Aborted { client, .. } => {
+            let text =
+                format!("aborts the transaction of {client}: one of its statements never ran");
+            EventDescription::new(TimelineLane::Operation, "gone", text)
+        }
+        SqlEvent::Recovered(clients) if clients.is_empty() => EventDescription::new(
+            TimelineLane::Operation,
+            "gone",
+            String::from("all open transactions are gone"),
+        ),
+        SqlEvent::Recovered(clients) => {
+            let text =
+                format!("open transactions are gone, but {} will commit", join_names(clients));
+            EventDescription::new(TimelineLane::Operation, "gone", text)
+        }
+    }
+}
+
+/// The `when` keyword that an event triggers, and the node concerned.
+#[must_use]
+pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+    match event {
+        SqlEvent::Started(..)
+        | SqlEvent::StartedInTxn(..)
+        | SqlEvent::Blocked(..)
+        | SqlEvent::Recovered(_)
+        | SqlEvent::Aborted { .. } => None,
+        SqlEvent::Completed(outcome) => match outcome.result {
+            StatementResult::Done(_) | StatementResult::Partial(..) => Some(("answered", node)),
+            StatementResult::Error(_) => None,
+            StatementResult::Silent(_) | StatementResult::Pending(_) => Some(("unanswered", node)),
+        },
+    }
+}
+
+/// Whether an event is marked on the timeline.
+#[must_use]
+pub fn mark(event: &SqlEvent) -> TimelineMarker {
+    match event {
+        SqlEvent::Completed(outcome) => match outcome.result {
+            StatementResult::Done(_) => TimelineMarker::Hidden,
+            StatementResult::Error(_)
+            | StatementResult::Silent(_)
+            | StatementResult::Pending(_)
+            | StatementResult::Partial(..) => TimelineMarker::WithNode,
+        },
+        SqlEvent::Started(..) | SqlEvent::StartedInTxn(..) => TimelineMarker::Hidden,
+        SqlEvent::Blocked(..) | SqlEvent::Recovered(_) | SqlEvent::Aborted { .. } => {
+            TimelineMarker::WithNode
+        }
+    }
+}
+
+#[must_use]
+pub fn bytes(count: u64) -> String {
+    Number::bytes(count).format().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn abbreviates_at_word_boundaries() {
+        assert_eq!(abbreviate(&"abcdef ".repeat(20)), "abcdef ".repeat(12) + "abcdef…");
+        assert_eq!(abbreviate(&"abcdefg ".repeat(20)), "abcdefg ".repeat(10) + "abcdefg…");
+        assert_eq!(abbreviate(&format!("a {}", "é".repeat(99))), format!("a {}…", "é".repeat(88)));
+    }
+}

@@ -1,0 +1,71 @@
+//! Dry runs of statements on a copy of the cluster.
+//!
+//! A simulation event cannot be interrupted. The copy has no network or clock, reports progress and
+//! can be cancelled, so the UI can learn what a statement costs before adding it to the scenario.
+
+use super::fact::shard_store;
+use super::{Process, display};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{ExecutionBudget, Role, Time};
+use shardlab_runtime::lab::LabView;
+pub use shardlab_sql::limits::DEFAULT_WORK_LIMIT;
+use shardlab_sql::parse::parse;
+use shardlab_sql::{Cluster, Dialect, Progress, Reply, SqlResult};
+
+/// Returns the first error or the last result; `None` if the gateway is down or a statement would
+/// block.
+#[must_use]
+pub fn run_on_copy(
+    view: LabView<'_, Process>,
+    (client, text): (&str, &str),
+    budget: &'static ExecutionBudget,
+) -> Option<SqlResult<Reply>> {
+    let (mut gateway, mut shards) = (None, Vec::new());
+    for node in view.cluster.nodes() {
+        if let Some(Process::Gateway(it)) = view.cluster.machine(node) {
+            gateway = Some(it);
+        } else if view.cluster.node_table().get(node)?.role == Role::Storage {
+            shards.push(shard_store(view, node).cloned().unwrap_or_default());
+        }
+    }
+    let (engine, session) = (gateway?.engine().clone(), gateway?.idle_session_id(client));
+    // Keep only the first replica of each shard.
+    shards.truncate(engine.settings.shards);
+    let (mut copy, mut last) = (Cluster::from_parts(engine, shards), None);
+    copy.watch(Some(budget));
+    for (statement, _) in parse(text, Dialect::Postgres).ok()? {
+        let Progress::Done(result) = copy.start(session, &statement) else { return None };
+        if last.insert(result).is_err() {
+            break;
+        }
+    }
+    last
+}
+
+#[must_use]
+pub fn summarize(result: &SqlResult<Reply>) -> String {
+    match result {
+        Err(error) => {
+            let hint = error.hint.as_ref().map(|hint| format!(" ({hint})"));
+            format!("{}{}", error.message, hint.unwrap_or_default())
+        }
+        Ok(reply) => summarize_reply(reply),
+    }
+}
+
+fn summarize_reply(reply: &Reply) -> String {
+    let [row] = &reply.rows[..] else { return reply.command_tag.clone() };
+    let values: Vec<String> = row.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
+    values.join(", ")
+}
+
+/// Summarizes the first statement that completed at or after `at`.
+#[must_use]
+pub fn first_result_since(view: LabView<'_, Process>, at: Time) -> Option<String> {
+    let outcome = &view.lab_metrics()?.completed.iter().find(|it| it.at >= at)?.outcome;
+    let result =
+        outcome.result.reply().map_or_else(|| display::describe_outcome(outcome), summarize_reply);
+    Some(format!("“{}” comes to: {result}", display::abbreviate(&outcome.text)))
+}

@@ -1,0 +1,342 @@
+//! Differential checking: every result must match that of a single-node reference database.
+//!
+//! Non-transactional statements are replayed in completion order, which is their serial order
+//! because a write runs alone. Timed-out statements are skipped. Results marked as partial, and
+//! those that exceed a single node's limits, are counted but not checked.
+//!
+//! Transactional statements are replayed when the gateway starts them, and commits when it reports
+//! them. The results agree because the gateway locks rows in statement start order.
+
+use super::client::TRANSACTION_LOST;
+use super::machine::Config;
+use super::message::{SqlEvent, StatementOutcome, StatementResult};
+use super::metrics::SqlMetrics;
+use super::{Process, keywords};
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeTable;
+use shardlab_base::number::pluralize;
+use shardlab_runtime::lab::Invariant;
+use shardlab_runtime::lab::Monitor;
+use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::metric::CommonMetrics;
+use shardlab_sql::gateway::SCATTER_DISABLED_MESSAGE;
+use shardlab_sql::value::Row;
+use shardlab_sql::{Cluster, Reply, Settings, SqlError, Value};
+
+#[derive(Clone, Debug)]
+pub struct ResultChecker {
+    pub(super) reference: Box<Cluster>,
+    checked: u64,
+    /// Number of results marked as partial.
+    partial: u64,
+    /// Number of results left unchecked because the reference hit a resource limit.
+    over_limit: u64,
+    /// The reference missed a write, so no later result can be checked.
+    has_diverged: bool,
+    mismatches: u64,
+    /// Event sequence number and description.
+    first_mismatch: Option<(u32, String)>,
+    /// Client names; the session ID is the index plus one.
+    pub(super) clients: Vec<Rc<str>>,
+    /// The next gateway event to apply. Events that wait for the disk can arrive out of order.
+    next_seq: u64,
+    reorder_buffer: BTreeMap<u64, SqlEvent>,
+    /// The reference's latest result for each session.
+    pub(super) expected_results: BTreeMap<u32, ExpectedResult>,
+}
+
+pub(super) type ExpectedResult = Result<Reply, SqlError>;
+
+impl Default for ResultChecker {
+    fn default() -> Self {
+        let reference = Box::new(Cluster::new(Settings::default()));
+        Self {
+            reference,
+            checked: 0,
+            partial: 0,
+            over_limit: 0,
+            has_diverged: false,
+            mismatches: 0,
+            first_mismatch: None,
+            clients: Vec::new(),
+            next_seq: 1,
+            reorder_buffer: BTreeMap::new(),
+            expected_results: BTreeMap::new(),
+        }
+    }
+}
+
+/// Compares floats with a tolerance, because shards sum in a different order.
+fn values_match(left: &Value, other: &Value) -> bool {
+    match (left, other) {
+        (Value::Real(left), Value::Real(other)) => {
+            let size = left.abs().max(other.abs());
+            left == other || (left - other).abs() <= size * 1e-9 || left.is_nan() && other.is_nan()
+        }
+        _ => left == other,
+    }
+}
+
+fn rows_match(left: &Reply, other: &Reply) -> bool {
+    let sorted_rows = |reply: &Reply| {
+        let mut rows: Vec<Row> = reply.rows.clone();
+        rows.sort();
+        rows
+    };
+    let (left, other) = (sorted_rows(left), sorted_rows(other));
+    let same = |(left, other): (&Row, &Row)| {
+        left.iter().zip(&**other).all(|(left, other)| values_match(left, other))
+    };
+    left.len() == other.len() && left.iter().zip(&other).all(same)
+}
+
+/// Whether the result may depend on how ties are ordered.
+fn is_nondeterministic(text: &str) -> bool {
+    let words = text.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    let mut words = words.filter(|word| !word.is_empty()).peekable();
+    while let Some(word) = words.next() {
+        let is = |other: &&str| word.eq_ignore_ascii_case(other);
+        let on = |next: &&str| next.eq_ignore_ascii_case("on");
+        let loose = ["limit", "fetch", "offset", "over"].iter().any(is);
+        if loose || is(&"distinct") && words.peek().is_some_and(on) {
+            return true;
+        }
+    }
+    false
+}
+
+fn last_reply(replies: Vec<Reply>) -> Reply {
+    replies.into_iter().next_back().unwrap_or_default()
+}
+
+impl ResultChecker {
+    /// Replays a non-transactional statement and describes the mismatch, if any.
+    fn check_outcome(&mut self, outcome: &StatementOutcome) -> Option<String> {
+        let StatementOutcome { text, result, .. } = outcome;
+        let expected = match result {
+            StatementResult::Silent(_) | StatementResult::Pending(_) => return None,
+            // The statement never ran.
+            StatementResult::Error(error) if error.message == TRANSACTION_LOST => return None,
+            // A single node never scatters.
+            StatementResult::Error(error) if error.message == SCATTER_DISABLED_MESSAGE => {
+                return None;
+            }
+            // Resource limits apply per node, so the reference hits them at different points.
+            StatementResult::Error(error) if error.is_interrupted() => return None,
+            StatementResult::Partial(..) => {
+                self.partial += 1;
+                return None;
+            }
+            StatementResult::Done(_) | StatementResult::Error(_) => {
+                self.reference.run(text).map(last_reply)
+            }
+        };
+        self.compare(text, result, expected)
+    }
+
+    /// Describes how `result` differs from `expected`, if it does.
+    pub(super) fn compare(
+        &mut self,
+        text: &str,
+        result: &StatementResult,
+        expected: ExpectedResult,
+    ) -> Option<String> {
+        if text.get(..7).is_some_and(|word| word.eq_ignore_ascii_case("explain")) {
+            return None;
+        }
+        // Work that fits on the shards may exceed one node's limits. If it was a write, the
+        // reference diverges.
+        let exceeds_limit = expected.as_ref().is_err_and(SqlError::is_interrupted);
+        self.has_diverged |=
+            exceeds_limit && result.reply().is_some_and(|it| !it.command_tag.starts_with("SELECT"));
+        if exceeds_limit || self.has_diverged {
+            self.over_limit += 1;
+            return None;
+        }
+        self.checked += 1;
+        match (result, expected) {
+            (StatementResult::Done(reply), Ok(expected)) => {
+                let (result, expected_value) = (reply.rows.len(), expected.rows.len());
+                if result != expected_value {
+                    return Some(format!(
+                        "{} instead of {expected_value}",
+                        pluralize(result, "row")
+                    ));
+                }
+                let is_right = rows_match(reply, &expected) || is_nondeterministic(text);
+                (!is_right).then(|| match (reply.rows.first(), expected.rows.first()) {
+                    (Some(result), Some(expected_value))
+                        if result.len() == 1 && reply.rows.len() == 1 =>
+                    {
+                        let shown = |row: &Row| row[0].to_text(shardlab_sql::Dialect::Postgres);
+                        format!("{} instead of {}", shown(result), shown(expected_value))
+                    }
+                    _ => String::from("other rows"),
+                })
+            }
+            (StatementResult::Error(error), Ok(_)) => Some(format!("refused: {}", error.message)),
+            (StatementResult::Done(_), Err(error)) => {
+                Some(format!("an answer, not: {}", error.message))
+            }
+            _ => None,
+        }
+    }
+
+    /// Replays a gateway event and describes the mismatch, if any.
+    fn apply_event(&mut self, event: &SqlEvent) -> Option<String> {
+        match event {
+            SqlEvent::Completed(outcome) if outcome.implicit_txn.is_some() => {
+                self.on_statement_end(outcome)
+            }
+            SqlEvent::Completed(outcome) => self.check_outcome(outcome),
+            SqlEvent::StartedInTxn(client, text, is_implicit, _) => {
+                self.on_statement_start(client, text, *is_implicit);
+                None
+            }
+            SqlEvent::Aborted { client, ends_block, .. } => {
+                self.abort(client, *ends_block);
+                None
+            }
+            SqlEvent::Recovered(_) | SqlEvent::Started(..) | SqlEvent::Blocked(..) => None,
+        }
+    }
+}
+
+impl Monitor<Process> for ResultChecker {
+    fn observe(
+        &mut self,
+        moment: EventMeta,
+        seen: Observation<'_, SqlEvent>,
+        cluster: &ClusterView<'_, Process>,
+        _: &mut CommonMetrics,
+    ) -> MonitorResult {
+        let Observation::Lab(event) = seen else { return MonitorResult::default() };
+        if let Some(Config::Gateway(config)) =
+            cluster.nodes().next().and_then(|it| cluster.config(it))
+        {
+            self.reference.watch(config.budget);
+        }
+        let seq = match event {
+            SqlEvent::Completed(outcome) => outcome.seq,
+            SqlEvent::StartedInTxn(.., seq) | SqlEvent::Aborted { seq, .. } => *seq,
+            SqlEvent::Recovered(clients) => {
+                self.reorder_buffer.clear();
+                self.next_seq = 1;
+                self.on_gateway_restart(clients);
+                return MonitorResult::default();
+            }
+            SqlEvent::Started(..) | SqlEvent::Blocked(..) => return MonitorResult::default(),
+        };
+        if seq < self.next_seq {
+            // The gateway restarted; events that it had not emitted are lost.
+            self.reorder_buffer.clear();
+            self.next_seq = 1;
+        }
+        self.reorder_buffer.insert(seq, event.clone());
+        let mut violated = false;
+        while let Some(event) = self.reorder_buffer.remove(&self.next_seq) {
+            self.next_seq += 1;
+            if let Some(mismatch) = self.apply_event(&event) {
+                self.mismatches += 1;
+                if self.first_mismatch.is_none() {
+                    self.first_mismatch = Some((moment.seq, mismatch));
+                    violated = true;
+                }
+            }
+        }
+        MonitorResult { violated, metrics_changed: false }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SqlInvariant {
+    RightAnswers,
+}
+
+type Observed<'p> = CheckInput<'p, ResultChecker, SqlMetrics>;
+
+impl Invariant<Process> for SqlInvariant {
+    fn from_keyword(word: &str) -> Option<Self> {
+        (word == keywords::RIGHT_ANSWERS).then_some(Self::RightAnswers)
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        false
+    }
+
+    fn holds(self, observed: Observed<'_>) -> bool {
+        observed.monitor.first_mismatch.is_none()
+    }
+
+    fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
+        (observed.monitor.checked == 0).then_some("no statement was answered")
+    }
+
+    fn describe(self, clusters: &[Observed<'_>], _: &NodeTable) -> String {
+        let mismatches: u64 = clusters.iter().map(|observed| observed.monitor.mismatches).sum();
+        match clusters.iter().find_map(|observed| observed.monitor.first_mismatch.as_ref()) {
+            None => {
+                let right = pluralize(
+                    clusters.iter().map(|observed| observed.monitor.checked).sum::<u64>(),
+                    "answer",
+                );
+                let suffix = |count: fn(&ResultChecker) -> u64, label: &str| match clusters
+                    .iter()
+                    .map(|observed| count(observed.monitor))
+                    .sum::<u64>()
+                {
+                    0 => String::new(),
+                    total => format!(", {total} {label}"),
+                };
+                let partial = suffix(|checker| checker.partial, "said to lack rows");
+                let over_limit =
+                    suffix(|checker| checker.over_limit, "too much for one machine to judge");
+                format!("{right} right{partial}{over_limit}")
+            }
+            Some((_, first_mismatch)) => {
+                format!("{}, the first: {first_mismatch}", pluralize(mismatches, "wrong answer"))
+            }
+        }
+    }
+
+    fn evidence(self, clusters: &[Observed<'_>]) -> Vec<u32> {
+        clusters
+            .iter()
+            .filter_map(|observed| observed.monitor.first_mismatch.as_ref())
+            .map(|(seq, _)| *seq)
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Reply, ResultChecker, SqlError, StatementResult, is_nondeterministic};
+
+    #[test]
+    fn reference_limit_errors_are_not_mismatches() {
+        let result = |done: &str| {
+            StatementResult::Done(Reply { command_tag: done.into(), ..Reply::default() })
+        };
+        let (stop, other) = (SqlError::new("stopped: too many"), SqlError::new("no such table"));
+        let mut checker = ResultChecker::default();
+        assert_eq!(checker.compare("select", &result("SELECT 0"), Err(stop.clone())), None);
+        assert!(checker.compare("select", &result("SELECT 0"), Err(other.clone())).is_some());
+        // After the reference misses a write, nothing more is checked.
+        assert_eq!(checker.compare("insert", &result("INSERT 0"), Err(stop)), None);
+        assert_eq!(checker.compare("select", &result("SELECT 0"), Err(other)), None);
+        assert_eq!((checker.checked, checker.over_limit), (1, 3));
+    }
+
+    #[test]
+    fn nondeterminism_is_detected_by_whole_keywords() {
+        assert!(is_nondeterministic("select a from t order by a LIMIT 3"));
+        assert!(is_nondeterministic("select sum(a) over(partition by b) from t"));
+        assert!(is_nondeterministic("select distinct\non (a) a from t"));
+        assert!(!is_nondeterministic("select distinct recovered, over_limit from covers"));
+    }
+}

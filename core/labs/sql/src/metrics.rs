@@ -1,0 +1,195 @@
+//! Statement counts, latencies and costs.
+
+use super::message::{SqlEvent, StatementOutcome, StatementResult};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::number::Number;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
+use shardlab_runtime::metric::{CommonMetrics, Histogram};
+use shardlab_sql::Value;
+
+const MAX_HISTORY: usize = 64;
+
+#[derive(Clone, Debug)]
+pub struct CompletedStatement {
+    pub at: Time,
+    /// Sequence number of the completion event.
+    pub seq: u32,
+    pub outcome: Rc<StatementOutcome>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct SqlMetrics {
+    /// The last `MAX_HISTORY` statements, oldest first.
+    pub completed: Vec<CompletedStatement>,
+    clients: Vec<(Rc<str>, StatementStats)>,
+    total: StatementStats,
+    first_timeout_seq: Option<u32>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct StatementStats {
+    last: Option<CompletedStatement>,
+    query_latencies: Histogram,
+    unanswered: u64,
+    partial: u64,
+    /// Successful statements that read from all shards.
+    scatters: u64,
+    /// Shard reads: total, hedged, and won by the hedge.
+    reads: (u64, u64, u64),
+}
+
+impl StatementStats {
+    fn add(&mut self, completed: &CompletedStatement) {
+        let outcome = &completed.outcome;
+        self.unanswered += u64::from(outcome.is_unanswered());
+        if outcome.is_query() && !outcome.was_pending {
+            self.query_latencies.add(outcome.latency);
+        }
+        self.partial += u64::from(matches!(outcome.result, StatementResult::Partial(..)));
+        self.scatters += u64::from(outcome.result.reply().is_some_and(|it| it.traffic.scatters));
+        let (reads, hedges, won) = &mut self.reads;
+        *reads += u64::from(outcome.hedged.reads);
+        *hedges += outcome.hedged.shards.len() as u64;
+        *won += outcome.hedged.shards.iter().filter(|(_, won)| *won).count() as u64;
+        self.last = Some(completed.clone());
+    }
+
+    fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
+        let time =
+            |span: Duration| (self.query_latencies.total() > 0).then(|| Number::time(span.0));
+        match keyword {
+            "unanswered" | "failed" => Some(Number::count(self.unanswered)),
+            "incomplete" => Some(Number::count(self.partial)),
+            "scatters" => Some(Number::count(self.scatters)),
+            "questions" => Some(Number::count(self.reads.0)),
+            "hedges" => Some(Number::count(self.reads.1)),
+            "hedges-won" => Some(Number::count(self.reads.2)),
+            "throughput" => {
+                let done = u128::from(self.query_latencies.total());
+                Some(Number::rate(done * 1_000_000_000_000 / u128::from(now.0.max(1))))
+            }
+            "latency" => time(self.query_latencies.mean()),
+            "p50" => time(self.query_latencies.quantile(500)),
+            "p99" => time(self.query_latencies.quantile(990)),
+            _ => statement_metric(keyword, &self.last.as_ref()?.outcome),
+        }
+    }
+}
+
+fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number> {
+    let cost = &outcome.cost;
+    Some(match keyword {
+        "shards-touched" => Number::count(cost.shards.len() as u64),
+        "rows-moved" => Number::count(cost.sum(|entry| entry.rows)),
+        "bytes-moved" => Number::bytes(cost.sum(|entry| entry.bytes)),
+        "rows-read" => Number::count(cost.sum(|entry| entry.rows_scanned)),
+        "query-time" => Number::time(outcome.latency.0),
+        "answer" => {
+            let millionths = match outcome.result.reply()?.rows.first()?.first()? {
+                Value::Integer(number) => number.saturating_mul(1_000_000),
+                Value::Real(number) => (number * 1e6) as i64,
+                Value::Numeric(number) => (number.to_f64() * 1e6) as i64,
+                _ => return None,
+            };
+            Number { millionths, ..Number::count(0) }
+        }
+        _ => return None,
+    })
+}
+
+impl SqlMetrics {
+    fn add(&mut self, completed: CompletedStatement) {
+        let client = &completed.outcome.client;
+        if completed.outcome.is_unanswered() {
+            self.first_timeout_seq.get_or_insert(completed.seq);
+        }
+        self.total.add(&completed);
+        match self.clients.iter_mut().find(|(known, _)| known == client) {
+            Some((_, stats)) => stats.add(&completed),
+            None => {
+                let mut stats = StatementStats::default();
+                stats.add(&completed);
+                self.clients.push((client.clone(), stats));
+            }
+        }
+        if self.completed.len() == MAX_HISTORY {
+            self.completed.remove(0);
+        }
+        self.completed.push(completed);
+    }
+}
+
+impl MetricsCollector for SqlMetrics {
+    type Event = SqlEvent;
+
+    fn record_event(
+        &mut self,
+        _: NodeId,
+        at: Time,
+        seq: u32,
+        event: &SqlEvent,
+        common: &mut CommonMetrics,
+    ) {
+        let SqlEvent::Completed(outcome) = event else { return };
+        let bucket = common.series.bucket_mut(at);
+        match outcome.result {
+            StatementResult::Done(_) | StatementResult::Partial(..) if !outcome.was_pending => {
+                bucket.succeeded += 1;
+                bucket.latency_sum += outcome.latency.0;
+                bucket.latency_max = bucket.latency_max.max(outcome.latency.0);
+            }
+            StatementResult::Done(_) | StatementResult::Partial(..) | StatementResult::Error(_) => {
+            }
+            StatementResult::Silent(_) | StatementResult::Pending(_) => bucket.failed += 1,
+        }
+        self.add(CompletedStatement { at, seq, outcome: outcome.clone() });
+    }
+
+    /// Aggregates clusters by taking the maximum.
+    fn aggregate<'m>(
+        keyword: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        now: Time,
+    ) -> Option<Number> {
+        let all = clusters.clone().filter_map(|metrics| metrics.total.metric(keyword, now));
+        all.reduce(|max, other| if other.millionths > max.millionths { other } else { max })
+    }
+
+    fn attempt_outcome(event: &SqlEvent) -> Option<AttemptOutcome> {
+        match event {
+            SqlEvent::Completed(outcome) => match outcome.result {
+                StatementResult::Done(_) | StatementResult::Partial(..) if outcome.is_query() => {
+                    Some(AttemptOutcome::Succeeded(outcome.latency))
+                }
+                StatementResult::Silent(_) | StatementResult::Pending(_) => {
+                    Some(AttemptOutcome::Failed)
+                }
+                StatementResult::Done(_)
+                | StatementResult::Partial(..)
+                | StatementResult::Error(_) => None,
+            },
+            SqlEvent::Started(..)
+            | SqlEvent::StartedInTxn(..)
+            | SqlEvent::Blocked(..)
+            | SqlEvent::Recovered(_)
+            | SqlEvent::Aborted { .. } => None,
+        }
+    }
+
+    fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
+        match keyword {
+            "unanswered" => self.first_timeout_seq,
+            _ if super::keywords::METRICS.iter().any(|(it, _)| *it == keyword) => {
+                self.completed.last().map(|completed| completed.seq)
+            }
+            _ => None,
+        }
+    }
+
+    fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
+        let (_, stats) = self.clients.iter().find(|(known, _)| **known == *name)?;
+        stats.metric(keyword, stats.last.as_ref().map_or(Time::ZERO, |last| last.at))
+    }
+}

@@ -1,0 +1,336 @@
+//! State of queued and running statements, including the shard requests of the current round.
+
+use super::cost::StatementCost;
+use super::message::{HedgeStats, RequestEnvelope, ResponseEnvelope, ShardRequestId};
+use alloc::boxed::Box;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+use shardlab_sql::distributed_planner::ExplainNode as Plan;
+use shardlab_sql::gateway::{Gateway, StatementJob};
+use shardlab_sql::parse::ast::LockWaitPolicy;
+use shardlab_sql::parse::statement::{Statement, TransactionControl};
+use shardlab_sql::shard::{ShardRequest, ShardResponse};
+
+#[derive(Clone, Debug)]
+pub(super) struct QueuedStatement {
+    pub id: u64,
+    /// ID of the first statement in the same client request.
+    pub batch: u64,
+    pub client: Rc<str>,
+    pub text: Rc<str>,
+    pub statement: Rc<Statement>,
+    pub started_at: Time,
+    pub session: u32,
+    /// Set on start: `None` outside a transaction, `Some(true)` in a single-statement one,
+    /// `Some(false)` in a block.
+    pub implicit_txn: Option<bool>,
+    /// The client sent the statement inside a transaction block, so it must never run in autocommit mode.
+    pub in_block: bool,
+    /// The statement will not run. It stays queued to fail its transaction after the session's earlier statements.
+    pub is_cancelled: bool,
+}
+
+impl QueuedStatement {
+    /// Whether the statement may modify state, and so must run alone.
+    pub(super) fn is_write(&self) -> bool {
+        !matches!(*self.statement, Statement::Query(_) | Statement::Explain(..))
+    }
+
+    /// Whether this is transaction control, including savepoints.
+    pub(super) fn is_control(&self) -> bool {
+        matches!(*self.statement, Statement::Transaction(_))
+    }
+
+    /// Whether this is PREPARE TRANSACTION, COMMIT PREPARED or ROLLBACK PREPARED.
+    pub(super) fn is_two_phase(&self) -> bool {
+        matches!(
+            *self.statement,
+            Statement::Transaction(
+                TransactionControl::Prepare(_) | TransactionControl::FinishPrepared(..)
+            )
+        )
+    }
+
+    pub(super) fn takes_locks(&self) -> bool {
+        match &*self.statement {
+            Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) => true,
+            Statement::Query(query) => !query.locks.is_empty(),
+            _ => false,
+        }
+    }
+
+    /// Whether the query uses NOWAIT or SKIP LOCKED.
+    pub(super) fn skips_lock_wait(&self) -> bool {
+        let Statement::Query(query) = &*self.statement else { return false };
+        query.locks.iter().any(|lock| lock.wait_policy != LockWaitPolicy::Wait)
+    }
+}
+
+/// One shard request of the current round.
+#[derive(Clone, Debug)]
+pub(super) struct RequestSlot {
+    pub shard: u32,
+    pub stage: Option<u32>,
+    pub payload: Rc<ShardRequest>,
+    first_replica: u32,
+    attempts: u32,
+    /// One bit per replica that has acknowledged the write.
+    ack_mask: u32,
+    /// An error from any replica fails the write: that replica may have lost the transaction's
+    /// earlier writes.
+    first_error: Option<Rc<ShardResponse>>,
+    /// The response, rows scanned and latency.
+    pub answer: Option<(Rc<ShardResponse>, u64, Duration)>,
+}
+
+impl RequestSlot {
+    pub(super) fn is_answered(&self) -> bool {
+        self.answer.is_some()
+    }
+
+    /// Rows and bytes transferred, rows scanned, and latency (`waited` if unanswered).
+    pub(super) fn cost(&self, waited: Duration) -> (u64, u64, u64, Duration) {
+        let attempts = u64::from(self.attempts);
+        let (rows, bytes) = (attempts * self.payload.rows(), attempts * self.payload.bytes());
+        match &self.answer {
+            Some((answer, rows_scanned, latency)) => {
+                (rows + answer.rows(), bytes + answer.bytes(), *rows_scanned, *latency)
+            }
+            None => (rows, bytes, 0, waited),
+        }
+    }
+
+    pub(super) fn rows_returned(&self) -> u64 {
+        self.answer.as_ref().map_or(0, |(answer, ..)| answer.rows())
+    }
+}
+
+fn is_write_request(payload: &ShardRequest) -> bool {
+    match payload {
+        ShardRequest::DefineTable(_) | ShardRequest::DropTable(_) | ShardRequest::Write(..) => true,
+        ShardRequest::Prepare(..) | ShardRequest::Commit(..) => true,
+        ShardRequest::InTransaction(_, request) => is_write_request(request),
+        ShardRequest::Run(..) | ShardRequest::Probe(..) => false,
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct RunningStatement {
+    pub queued: QueuedStatement,
+    pub job: StatementJob,
+    pub plan: Option<Rc<Plan>>,
+    /// Engine state to restore if a non-transactional write times out.
+    pub engine_backup: Option<Box<Gateway>>,
+    pub slots: Vec<RequestSlot>,
+    round: u32,
+    round_started_at: Time,
+    /// Set if the current round writes.
+    pub write_seq: Option<u64>,
+    /// The statement can no longer be rolled back and must run to completion.
+    pub is_irrevocable: bool,
+    /// The statement is waiting for a lock.
+    pub is_blocked: bool,
+    /// The gateway's `event_seq` when the statement started.
+    pub start_seq: u64,
+    /// The gateway's `event_seq` at the last attempt to acquire the lock.
+    pub last_attempt_seq: u64,
+    pub reported_pending: bool,
+    pub cost: StatementCost,
+    pub hedged: HedgeStats,
+    /// Nodes that timed out. Later rounds skip their shards.
+    pub skipped_nodes: Vec<u32>,
+}
+
+/// The effect of one response on the current round.
+#[derive(Debug, Default)]
+pub(super) struct RoundProgress {
+    /// Set only for reads.
+    pub latency: Option<Duration>,
+    pub is_complete: bool,
+    /// Nodes still working on the same hedged read.
+    pub to_cancel: Vec<u32>,
+}
+
+impl RunningStatement {
+    pub(super) fn new(
+        queued: QueuedStatement,
+        job: StatementJob,
+        engine_backup: Option<Box<Gateway>>,
+        (shards, replicas): (usize, u32),
+    ) -> Self {
+        let plan = job.plan().map(|plan| Rc::new(plan.clone()));
+        Self {
+            queued,
+            job,
+            plan,
+            engine_backup,
+            slots: Vec::new(),
+            round: 0,
+            round_started_at: Time::ZERO,
+            write_seq: None,
+            is_irrevocable: false,
+            is_blocked: false,
+            start_seq: 0,
+            last_attempt_seq: 0,
+            reported_pending: false,
+            cost: StatementCost { shard_count: shards as u32, ..StatementCost::default() },
+            hedged: HedgeStats { replicas, ..HedgeStats::default() },
+            skipped_nodes: Vec::new(),
+        }
+    }
+
+    pub(super) fn start_round(&mut self, requests: Vec<(usize, ShardRequest)>, now: Time) {
+        let (stages, replicas) = (self.job.stages(), self.hedged.replicas);
+        let slot = |(index, (shard, payload)): (usize, (usize, ShardRequest))| {
+            let is_missing =
+                self.skipped_nodes.iter().any(|node| node % self.cost.shard_count == shard as u32);
+            let empty_response = || (Rc::new(ShardResponse::Rows(Vec::new())), 0, Duration::ZERO);
+            RequestSlot {
+                shard: shard as u32,
+                stage: stages.get(index).map(|stage| *stage as u32),
+                payload: Rc::new(payload),
+                // Rotate by statement to balance load across replicas.
+                first_replica: (self.queued.id.wrapping_add(shard as u64) % u64::from(replicas))
+                    as u32,
+                attempts: 1,
+                ack_mask: 0,
+                first_error: None,
+                answer: is_missing.then(empty_response),
+            }
+        };
+        self.slots = requests.into_iter().enumerate().map(slot).collect();
+        self.round += 1;
+        self.round_started_at = now;
+        if self.is_write_round() {
+            // Writes go to every replica.
+            self.slots.iter_mut().for_each(|slot| slot.attempts = replicas);
+        } else {
+            self.hedged.reads += self.slots.len() as u32;
+        }
+    }
+
+    pub(super) fn is_answered(&self) -> bool {
+        self.slots.iter().all(RequestSlot::is_answered)
+    }
+
+    pub(super) fn is_write_round(&self) -> bool {
+        self.slots.iter().any(|slot| is_write_request(&slot.payload))
+    }
+
+    fn node_index(&self, shard: u32, replica: u32) -> u32 {
+        shard + replica % self.hedged.replicas * self.cost.shard_count
+    }
+
+    /// For a read, the replica tried last. For a write, all replicas that have not acknowledged it.
+    fn targets(&self, slot: &RequestSlot) -> Vec<u32> {
+        if self.write_seq.is_none() {
+            return [self.node_index(slot.shard, slot.first_replica + slot.attempts - 1)].into();
+        }
+        let pending = (0..self.hedged.replicas).filter(|it| slot.ack_mask & 1 << it == 0);
+        pending.map(|replica| self.node_index(slot.shard, replica)).collect()
+    }
+
+    /// Unanswered requests with their target node indexes.
+    pub(super) fn pending_requests(&self) -> impl Iterator<Item = (u32, RequestEnvelope)> {
+        let pending = self.slots.iter().enumerate().filter(|(_, slot)| !slot.is_answered());
+        pending.flat_map(|(index, slot)| {
+            let (statement, round) = (self.queued.id, self.round);
+            let request_id = ShardRequestId { statement, round, slot: index as u32 };
+            let request = RequestEnvelope {
+                request_id,
+                write_seq: self.write_seq,
+                payload: slot.payload.clone(),
+            };
+            self.targets(slot).into_iter().map(move |node| (node, request.clone()))
+        })
+    }
+
+    /// Redirects unanswered reads to the next replica. Returns false for writes and unreplicated
+    /// shards.
+    pub(super) fn rotate_replicas(&mut self) -> bool {
+        let replicas = self.hedged.replicas;
+        if replicas == 1 || self.write_seq.is_some() {
+            return false;
+        }
+        let pending = self.slots.iter_mut().filter(|slot| !slot.is_answered());
+        pending.for_each(|slot| slot.attempts += 1);
+        true
+    }
+
+    pub(super) fn unresponsive_nodes(&self) -> Vec<u32> {
+        let mut nodes = Vec::new();
+        for slot in self.slots.iter().filter(|slot| !slot.is_answered()) {
+            match self.write_seq {
+                Some(_) => nodes.append(&mut self.targets(slot)),
+                None => {
+                    let contacted = 0..slot.attempts.min(self.hedged.replicas);
+                    nodes.extend(
+                        contacted.map(|it| self.node_index(slot.shard, slot.first_replica + it)),
+                    );
+                }
+            }
+        }
+        nodes.sort();
+        nodes.dedup();
+        nodes
+    }
+
+    /// A read completes on its first response, a write when all replicas have responded.
+    pub(super) fn record_response(
+        &mut self,
+        from: u32,
+        response: &ResponseEnvelope,
+        now: Time,
+    ) -> RoundProgress {
+        let (replicas, shard_count) = (self.hedged.replicas, self.cost.shard_count);
+        let latency = now.since(self.round_started_at);
+        let mut progress = RoundProgress::default();
+        let is_current = response.request_id.round == self.round;
+        let slot = self.slots.get_mut(response.request_id.slot as usize);
+        let Some(slot) = slot.filter(|slot| is_current && !slot.is_answered()) else {
+            return progress;
+        };
+        if self.write_seq.is_some() {
+            slot.ack_mask |= 1 << (from / shard_count);
+            if matches!(*response.answer, ShardResponse::Failed(_)) {
+                slot.first_error.get_or_insert_with(|| response.answer.clone());
+            }
+            if slot.ack_mask.count_ones() < replicas {
+                return progress;
+            }
+        } else {
+            progress.latency = Some(latency);
+            let contacted =
+                (0..slot.attempts.min(replicas)).map(|it| (slot.first_replica + it) % replicas);
+            progress.to_cancel = contacted
+                .map(|it| slot.shard + it * shard_count)
+                .filter(|it| *it != from)
+                .collect();
+            if !progress.to_cancel.is_empty() {
+                let hedge_won = from != slot.shard + slot.first_replica * shard_count;
+                self.hedged.shards.push((slot.shard, hedge_won));
+            }
+        }
+        let answer = slot.first_error.take().unwrap_or_else(|| response.answer.clone());
+        slot.answer = Some((answer, response.rows_scanned, latency));
+        progress.is_complete = self.is_answered();
+        progress
+    }
+
+    /// Returns the round's responses, with an empty row set for each missing one.
+    pub(super) fn finish_round(&mut self, now: Time) -> Vec<ShardResponse> {
+        self.cost.add_round(&self.slots, now.since(self.round_started_at));
+        let slots = core::mem::take(&mut self.slots);
+        let answer = |slot: RequestSlot| match slot.answer {
+            Some((answer, ..)) => Rc::unwrap_or_clone(answer),
+            None => ShardResponse::Rows(Vec::new()),
+        };
+        slots.into_iter().map(answer).collect()
+    }
+
+    /// Resets timing after a gateway restart.
+    pub(super) fn resume(&mut self, now: Time) {
+        (self.round_started_at, self.queued.started_at, self.reported_pending) = (now, now, true);
+    }
+}

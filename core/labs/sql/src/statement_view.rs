@@ -1,0 +1,246 @@
+//! The view model of a completed statement: result, annotated plan and per-shard costs.
+
+use super::cost::{CostEntry, StatementCost};
+use super::display;
+use super::message::StatementResult;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use serde::Serialize;
+use shardlab_base::{Duration, Time};
+use shardlab_sql::distributed_planner::{ExplainNode as Plan, JoinStrategy};
+use shardlab_sql::{Dialect, Value, csv};
+
+use super::metrics::CompletedStatement;
+
+/// Rows sampled to decide which columns are numeric.
+const TYPE_SAMPLE_ROWS: usize = 50;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum CompletionStatus {
+    Answered,
+    /// The engine returned an error.
+    Refused,
+    /// The result lacks the rows of unresponsive shards.
+    Partial,
+    /// The statement timed out.
+    Unanswered,
+}
+
+impl CompletionStatus {
+    pub(crate) fn from_result(result: &StatementResult) -> Self {
+        match result {
+            StatementResult::Done(_) => Self::Answered,
+            StatementResult::Partial(..) => Self::Partial,
+            StatementResult::Error(_) => Self::Refused,
+            StatementResult::Silent(_) | StatementResult::Pending(_) => Self::Unanswered,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct StatementView {
+    /// Sequence number and time of the completion event.
+    pub event: (u32, Time),
+    pub client: String,
+    pub text: String,
+    pub status: CompletionStatus,
+    /// A summary of the result, or the error with its position.
+    pub message: String,
+    /// Whether it is a read-only query that can be run again.
+    pub is_repeatable: bool,
+    pub latency: Duration,
+    /// Column names, each with whether the column is numeric.
+    pub columns: Vec<(String, bool)>,
+    /// Row count. Fetch rows with `CompletedStatement::cells`.
+    pub rows: usize,
+    pub plan: Vec<PlanLine>,
+    pub shards: Vec<ShardCostView>,
+    /// Rows and bytes sent over the network.
+    pub transferred: (u64, u64),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct PlanLine {
+    pub depth: usize,
+    /// For a rejected alternative, the `join_strategy` that would force it.
+    pub rejected: Option<&'static str>,
+    pub text: String,
+    /// `None` if the operator contacts no shard.
+    pub cost: Option<CostEntry>,
+    pub estimated_rows: u64,
+    pub shard_costs: Vec<CostEntry>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ShardCostView {
+    pub name: String,
+    /// `None` if the shard was not contacted.
+    pub cost: Option<CostEntry>,
+    pub is_slowest: bool,
+    pub timed_out: bool,
+    /// Set if the read was hedged; true if the hedge won.
+    pub hedged: Option<bool>,
+}
+
+fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, all: &mut Vec<PlanLine>) {
+    let mut child_depth = depth;
+    if !plan.text.is_empty() {
+        let stage_cost =
+            |stage: usize| cost.stages.iter().find(|entry| entry.index as usize == stage).copied();
+        all.push(PlanLine {
+            depth,
+            rejected: JoinStrategy::ALL
+                .iter()
+                .find(|it| it.1.is_some() && it.1 == plan.rejected)
+                .map(|it| it.0),
+            estimated_rows: plan.estimated_rows,
+            shard_costs: plan
+                .stage
+                .and_then(|stage| cost.stage_shards.get(stage))
+                .cloned()
+                .unwrap_or_default(),
+            text: plan.text.clone(),
+            cost: plan.stage.and_then(stage_cost),
+        });
+        child_depth += 1;
+    }
+    plan.children.iter().for_each(|child| flatten_plan(child, child_depth, cost, all));
+}
+
+impl StatementView {
+    #[must_use]
+    pub fn new(completed: &CompletedStatement) -> Self {
+        let outcome = &*completed.outcome;
+        let unresponsive: &[u32] = match &outcome.result {
+            StatementResult::Done(_) | StatementResult::Error(_) => &[],
+            StatementResult::Partial(_, shards)
+            | StatementResult::Silent(shards)
+            | StatementResult::Pending(shards) => shards,
+        };
+        let message = match &outcome.result {
+            StatementResult::Error(error) => error.render(&outcome.text),
+            _ => display::describe_outcome(outcome),
+        };
+        let (mut columns, mut rows) = (Vec::new(), 0);
+        if let Some(reply) = outcome.result.reply() {
+            let is_number = |index: usize| {
+                let mut cells =
+                    reply.rows.iter().take(TYPE_SAMPLE_ROWS).filter_map(|row| row.get(index));
+                cells.all(Value::is_number)
+            };
+            columns = reply.columns.iter().cloned().zip((0..).map(is_number)).collect();
+            rows = reply.rows.len();
+        }
+        let (cost, mut plan) = (&outcome.cost, Vec::new());
+        if let Some(tree) = &outcome.plan {
+            flatten_plan(tree, 0, cost, &mut plan);
+        }
+        let slowest = cost.slowest().map(|entry| entry.index);
+        let replicas = outcome.hedged.replicas.max(1);
+        let name = |index: u32| {
+            let nodes = (0..replicas).map(|it| format!("n{}", index + it * cost.shard_count + 1));
+            nodes.collect::<Vec<_>>().join(" ")
+        };
+        let shard_view = |index: u32| ShardCostView {
+            name: name(index),
+            cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
+            is_slowest: slowest == Some(index),
+            timed_out: unresponsive.iter().any(|node| node % cost.shard_count == index),
+            hedged: outcome.hedged.shards.iter().rev().find(|it| it.0 == index).map(|it| it.1),
+        };
+        Self {
+            event: (completed.seq, completed.at),
+            client: String::from(&*outcome.client),
+            text: String::from(&*outcome.text),
+            status: CompletionStatus::from_result(&outcome.result),
+            is_repeatable: completed.is_repeatable(),
+            message,
+            latency: outcome.latency,
+            columns,
+            rows,
+            plan,
+            shards: (0..cost.shard_count).map(shard_view).collect(),
+            transferred: (cost.sum(|entry| entry.rows), cost.sum(|entry| entry.bytes)),
+        }
+    }
+}
+
+impl CompletedStatement {
+    /// The formatted cells of a result row; empty if out of range.
+    #[must_use]
+    pub fn cells(&self, row: usize) -> Vec<String> {
+        let cell = |value: &Value| match value {
+            Value::Null => String::from("NULL"),
+            value => value.to_text(Dialect::Postgres),
+        };
+        let row = self.outcome.result.reply().and_then(|reply| reply.rows.get(row));
+        row.map_or_else(Vec::new, |row| row.iter().map(cell).collect())
+    }
+
+    /// The complete result with a header line.
+    #[must_use]
+    pub fn csv(&self) -> String {
+        let Some(reply) = self.outcome.result.reply() else { return String::new() };
+        let header: Vec<Value> = reply.columns.iter().map(|name| Value::text(name)).collect();
+        let mut text = csv::format_record(&header, Dialect::Postgres);
+        for row in &reply.rows {
+            text += &csv::format_record(row, Dialect::Postgres);
+        }
+        text
+    }
+
+    /// Whether this is a successful read-only query, which is safe to run again.
+    #[must_use]
+    pub fn is_repeatable(&self) -> bool {
+        let reply = self.outcome.result.reply();
+        reply.is_some_and(|it| it.command_tag.starts_with("SELECT") && !it.columns.is_empty())
+            && self.outcome.plan.is_some()
+    }
+
+    /// Shards contacted, rows scanned, bytes transferred and latency in microseconds.
+    #[must_use]
+    pub fn cost_summary(&self) -> [u64; 4] {
+        let cost = &self.outcome.cost;
+        [
+            cost.shards.len() as u64,
+            cost.sum(|it| it.rows_scanned),
+            cost.sum(|it| it.bytes),
+            self.outcome.latency.0,
+        ]
+    }
+}
+
+pub const FORCED_PLAN_CLIENT: &str = "forced";
+
+/// The latest execution of each distinct query, ignoring forced plans.
+#[must_use]
+pub fn latest_queries(completed: &[CompletedStatement]) -> Vec<&CompletedStatement> {
+    let mut all: Vec<&CompletedStatement> = Vec::new();
+    for query in completed
+        .iter()
+        .filter(|it| it.is_repeatable() && &*it.outcome.client != FORCED_PLAN_CLIENT)
+    {
+        all.retain(|it| it.outcome.text != query.outcome.text);
+        all.push(query);
+    }
+    all
+}
+
+/// The last ALTER or index statement, and the queries that ran both before and after it.
+#[must_use]
+pub fn queries_around_ddl(
+    completed: &[CompletedStatement],
+) -> Option<(&CompletedStatement, Vec<[&CompletedStatement; 2]>)> {
+    let is_ddl = |done: &str| done.starts_with("ALTER") || done.ends_with("INDEX");
+    let index = completed
+        .iter()
+        .rposition(|it| it.outcome.result.reply().is_some_and(|it| is_ddl(&it.command_tag)))?;
+    let (before, mut pairs) = (latest_queries(&completed[..index]), Vec::new());
+    for after in latest_queries(&completed[index..]) {
+        if let Some(before) = before.iter().find(|it| it.outcome.text == after.outcome.text) {
+            pairs.push([*before, after]);
+        }
+    }
+    (!pairs.is_empty()).then(|| (&completed[index], pairs))
+}

@@ -1,0 +1,143 @@
+//! Human-readable descriptions of timers and trace events.
+
+use super::message::CompletedStorageOp;
+use super::{EngineEvent, Message, Request, Timer};
+use alloc::format;
+use alloc::string::String;
+use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
+use shardlab_base::number::{Number, pluralize};
+use shardlab_base::{NodeId, NodeTable};
+use shardlab_storage::disk::{BackgroundEvent, StorageResponse};
+
+#[must_use]
+pub fn message(message: &Message, _: &NodeTable) -> String {
+    match *message {}
+}
+
+#[must_use]
+pub fn timer(timer: Timer) -> &'static str {
+    match timer {
+        Timer::Recovered => "the engine is open",
+        Timer::NextOp(_) => "a worker begins with an operation",
+        Timer::ReadCompleted(_) => "blocks have come from the disk",
+        Timer::WriteCompleted => "writes are safe",
+    }
+}
+
+#[must_use]
+pub fn request(request: &Request) -> String {
+    match *request {}
+}
+
+fn bytes(count: u64) -> String {
+    Number::bytes(count).format()
+}
+
+fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
+    let CompletedStorageOp { worker, key, latency, response, .. } = operation;
+    let (kind, action) = match response {
+        StorageResponse::Written(entry) if entry.len.is_none() => {
+            ("deleted", format!("deletes key {key}"))
+        }
+        StorageResponse::Written(_) => ("written", format!("writes key {key}")),
+        StorageResponse::Found(Some(_)) => ("read", format!("reads key {key}")),
+        StorageResponse::Found(None) => ("read", format!("finds no key {key}")),
+        StorageResponse::Scanned(found) => {
+            ("scanned", format!("scans {} from {key} on", pluralize(found.len(), "key")))
+        }
+    };
+    if operation.mvcc.snapshot_scan_limit.is_some() {
+        return (kind, format!("the reader of the snapshot {action} in {latency}"));
+    }
+    (kind, format!("worker {} {action} in {latency}", worker + 1))
+}
+
+fn background(background: BackgroundEvent) -> (&'static str, String) {
+    match background {
+        BackgroundEvent::Stalled => ("stalled", String::from("has no room: writes wait")),
+        BackgroundEvent::Resumed => ("resumed", String::from("has room again: writes go on")),
+        BackgroundEvent::Flushed(size) => {
+            ("flushed", format!("has written a memtable of {}", bytes(size)))
+        }
+        BackgroundEvent::CompactionStarted(from, size) => {
+            ("compacts", format!("merges {} of level {from} into level {}", bytes(size), from + 1))
+        }
+        BackgroundEvent::Compacted(from, size) => {
+            ("merged", format!("has merged {} into level {}", bytes(size), from + 1))
+        }
+        BackgroundEvent::CheckpointStarted(pages) => {
+            ("checkpoint", format!("begins a checkpoint of {}", pluralize(pages, "changed page")))
+        }
+        BackgroundEvent::Checkpointed(pages) => {
+            ("checkpointed", format!("has {} in place", pluralize(pages, "changed page")))
+        }
+    }
+}
+
+#[must_use]
+pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
+    match event {
+        EngineEvent::Opened(opened) if opened.is_restart => {
+            let (read, found) = (bytes(opened.bytes_read), pluralize(opened.entries.len(), "key"));
+            let text = format!("is open again: has read {read}, and finds {found}");
+            EventDescription::new(TimelineLane::Protocol, "opened", text)
+        }
+        EngineEvent::Opened(_) => EventDescription::new(
+            TimelineLane::Network,
+            "opened",
+            String::from("is open, and empty"),
+        ),
+        EngineEvent::Snapshot(Some(at)) => EventDescription::new(
+            TimelineLane::Protocol,
+            "snapshot",
+            format!("a reader opens a snapshot at timestamp {at}"),
+        ),
+        EngineEvent::Snapshot(None) => EventDescription::new(
+            TimelineLane::Protocol,
+            "snapshot",
+            String::from("the reader closes its snapshot"),
+        ),
+        EngineEvent::Completed(it) => {
+            let (kind, text) = operation(it);
+            EventDescription::new(TimelineLane::Operation, kind, text)
+        }
+        EngineEvent::Background(it, _) => {
+            let (kind, text) = background(*it);
+            EventDescription::new(TimelineLane::Protocol, kind, text)
+        }
+    }
+}
+
+/// The `when` keyword that an event triggers, and the node it concerns.
+#[must_use]
+pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+    let keyword = match event {
+        EngineEvent::Background(BackgroundEvent::Stalled, _) => "stalled",
+        EngineEvent::Background(BackgroundEvent::Flushed(_), _) => "flushed",
+        EngineEvent::Background(BackgroundEvent::Compacted(..), _) => "merged",
+        EngineEvent::Background(BackgroundEvent::Checkpointed(_), _) => "checkpointed",
+        EngineEvent::Background(
+            BackgroundEvent::Resumed
+            | BackgroundEvent::CompactionStarted(..)
+            | BackgroundEvent::CheckpointStarted(_),
+            _,
+        )
+        | EngineEvent::Opened(_)
+        | EngineEvent::Snapshot(_)
+        | EngineEvent::Completed(_) => return None,
+    };
+    Some((keyword, node))
+}
+
+#[must_use]
+pub fn marker(event: &EngineEvent) -> TimelineMarker {
+    match event {
+        EngineEvent::Opened(opened) if opened.is_restart => TimelineMarker::WithNode,
+        EngineEvent::Background(BackgroundEvent::Stalled, _) | EngineEvent::Snapshot(_) => {
+            TimelineMarker::WithNode
+        }
+        EngineEvent::Opened(_) | EngineEvent::Completed(_) | EngineEvent::Background(..) => {
+            TimelineMarker::Hidden
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! Storage invariants: acknowledged writes are durable and visible to reads.
+
+use super::keywords::{CRASH_SAFE, INVARIANTS};
+use super::metrics::EngineMetrics;
+use crate::Process;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeTable;
+use shardlab_base::number::pluralize;
+use shardlab_runtime::lab::CheckInput;
+use shardlab_runtime::lab::Invariant;
+pub use shardlab_runtime::lab::NoMonitor;
+
+/// An index into `INVARIANTS`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct StorageInvariant(usize);
+
+type StorageCheckInput<'p> = CheckInput<'p, NoMonitor, EngineMetrics>;
+
+impl StorageInvariant {
+    fn is_durability(self) -> bool {
+        INVARIANTS[self.0].0 == CRASH_SAFE
+    }
+
+    /// The number of violations and the first violating event.
+    fn violations(self, input: StorageCheckInput<'_>) -> (u64, Option<u32>) {
+        if self.is_durability() { input.metrics.lost_writes } else { input.metrics.wrong_reads }
+    }
+}
+
+impl Invariant<Process> for StorageInvariant {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        INVARIANTS.iter().position(|(name, _)| *name == keyword).map(Self)
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        false
+    }
+
+    fn holds(self, input: StorageCheckInput<'_>) -> bool {
+        self.violations(input).0 == 0
+    }
+
+    fn vacuous_reason(self, input: StorageCheckInput<'_>) -> Option<&'static str> {
+        if self.is_durability() {
+            return (input.metrics.open_count < 2).then_some("the engine was never off");
+        }
+        (input.metrics.read_latency.total() == 0).then_some("nobody has read anything")
+    }
+
+    fn describe(self, clusters: &[StorageCheckInput<'_>], _: &NodeTable) -> String {
+        let count: u64 = clusters.iter().map(|input| self.violations(*input).0).sum();
+        match (self.is_durability(), count) {
+            (true, 0) => String::from("nothing lost"),
+            (true, _) => format!("{} lost", pluralize(count, "write")),
+            (false, 0) => String::from("no wrong read"),
+            (false, _) => pluralize(count, "wrong read"),
+        }
+    }
+
+    fn evidence(self, clusters: &[StorageCheckInput<'_>]) -> Vec<u32> {
+        clusters.iter().filter_map(|input| self.violations(*input).1).collect()
+    }
+}

@@ -1,0 +1,215 @@
+//! The workers' workload, such as `10000 keys, value 100B, 8 workers, reads 50%, zipf 0.99`.
+
+use alloc::string::String;
+use shardlab_base::text::quantity::{Quantity, Unit};
+use shardlab_base::text::reader::{ParseResult, Reader, range};
+use shardlab_base::{Duration, Rng, Time};
+use shardlab_runtime::client::OpKind;
+use shardlab_runtime::client::workload::{KeyDistribution, KeyGenerator};
+use shardlab_storage::disk::{Key, StorageOp};
+
+const MAX_WORKERS: u64 = 256;
+const MAX_KEYS: u64 = 200_000;
+const MAX_VALUE_BYTES: u64 = 64_000;
+/// Ensures that simulated time advances.
+const MIN_THINK_TIME: Duration = Duration::micros(10);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EngineWorkload {
+    pub workers: u32,
+    pub keys: u32,
+    pub value_bytes: u32,
+    /// Fraction of operations in millionths, as are `scans` and `deletes`. The rest are puts.
+    pub reads: u32,
+    pub scans: u32,
+    pub deletes: u32,
+    pub scan_length: u32,
+    pub distribution: KeyDistribution,
+    pub think_time: Duration,
+    /// The YCSB workload letter. A load phase first writes each key once.
+    pub ycsb: Option<u8>,
+    pub mvcc: bool,
+    /// The interval during which an extra worker holds a snapshot open and scans it.
+    pub snapshot: Option<(Time, Time)>,
+}
+
+impl Default for EngineWorkload {
+    fn default() -> Self {
+        Self {
+            workers: 8,
+            keys: 10_000,
+            value_bytes: 100,
+            reads: 0,
+            scans: 0,
+            deletes: 0,
+            scan_length: 20,
+            distribution: KeyDistribution::Uniform,
+            think_time: Duration::micros(100),
+            ycsb: None,
+            mvcc: false,
+            snapshot: None,
+        }
+    }
+}
+
+impl EngineWorkload {
+    /// Returns false if the next option is not a workload option.
+    pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
+        if reader.peek_text().starts_with(|letter: char| letter.is_ascii_digit()) {
+            let is_worker_count =
+                reader.peek_second().is_some_and(|it| matches!(it.raw, "worker" | "workers"));
+            if is_worker_count {
+                self.workers = reader.count("a number of workers", 1, MAX_WORKERS)? as u32;
+                reader.next_token();
+                return Ok(true);
+            }
+            self.keys = reader.count("a number of keys", 1, MAX_KEYS)? as u32;
+            if !reader.accept("keys") {
+                reader.next_token();
+                let message = "What of? Such as: 10000 keys, 8 workers";
+                return reader.fail(String::from(message));
+            }
+            return Ok(true);
+        }
+        let keyword = reader.peek_text();
+        match keyword {
+            "value" => {
+                reader.next_token();
+                self.value_bytes =
+                    reader.bytes("how long values are, such as 100B", MAX_VALUE_BYTES)? as u32;
+            }
+            "reads" | "scans" | "deletes" => {
+                reader.next_token();
+                let share = reader.fraction("a share of all operations")?;
+                match keyword {
+                    "reads" => self.reads = share,
+                    "scans" => self.scans = share,
+                    _ => self.deletes = share,
+                }
+                if self.reads + self.scans + self.deletes > 1_000_000 {
+                    let message = "These shares are more than 100% together.";
+                    return reader.fail(String::from(message));
+                }
+                if keyword == "scans" && reader.accept("of") {
+                    self.scan_length = reader.count("how many keys a scan reads", 1, 1_000)? as u32;
+                }
+            }
+            "zipf" => {
+                reader.next_token();
+                let exponent = reader.amount("an exponent, such as 0.99", Unit::Plain)? / 1_000;
+                if exponent > 5_000 {
+                    return reader.fail(String::from("An exponent is at most 5."));
+                }
+                self.distribution = KeyDistribution::Zipf(exponent as u32);
+            }
+            "ycsb" => {
+                reader.next_token();
+                self.parse_ycsb(reader)?;
+            }
+            "mvcc" => {
+                reader.next_token();
+                self.mvcc = true;
+            }
+            "snapshot" => {
+                reader.next_token();
+                self.parse_snapshot(reader)?;
+            }
+            "sequential" => {
+                reader.next_token();
+                self.distribution = KeyDistribution::Sequential;
+            }
+            "think" => {
+                reader.next_token();
+                self.think_time =
+                    reader.duration("how long a worker thinks between two operations")?;
+                if self.think_time < MIN_THINK_TIME {
+                    let message = "A worker thinks for 10us at least.";
+                    return reader.fail(String::from(message));
+                }
+            }
+            _ => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    fn parse_snapshot(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let keyword = reader.word("when it is open, such as 1s..3s")?;
+        let time = |it: Quantity| {
+            u64::try_from(it.millionths).ok().filter(|_| it.unit == Unit::Time).map(Time)
+        };
+        let interval = range(keyword).and_then(|(from, until)| time(from).zip(time(until)));
+        (self.mvcc, self.snapshot) = (true, interval.filter(|(from, until)| from < until));
+        match self.snapshot {
+            Some(_) => Ok(()),
+            None => reader.fail(String::from("From when until when? Such as: snapshot 1s..3s")),
+        }
+    }
+
+    fn parse_ycsb(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let keyword = reader.word("a to f")?;
+        (self.reads, self.scans) = match keyword {
+            "a" | "f" => (500_000, 0),
+            "b" | "d" => (950_000, 0),
+            "c" => (1_000_000, 0),
+            "e" => (0, 950_000),
+            _ => return reader.fail_not_one_of(keyword, &["a", "b", "c", "d", "e", "f"]),
+        };
+        self.distribution =
+            if keyword == "d" { KeyDistribution::Latest(990) } else { KeyDistribution::Zipf(990) };
+        (self.deletes, self.scan_length, self.ycsb) = (0, 100, keyword.bytes().next());
+        Ok(())
+    }
+
+    /// Returns the next operation and, for a read-modify-write, the write to follow. `inserted`
+    /// counts keys appended beyond the initial key space.
+    pub fn next_op(
+        &self,
+        keys: &KeyGenerator,
+        op_index: u64,
+        inserted: &mut u32,
+        rng: &mut Rng,
+    ) -> (StorageOp, Option<StorageOp>) {
+        if self.ycsb.is_some() && op_index < u64::from(self.keys) {
+            return (StorageOp::Put(op_index as Key, self.value_bytes), None);
+        }
+        match (self.ycsb, self.random_op(keys, op_index, *inserted, rng)) {
+            (Some(b'd' | b'e'), StorageOp::Put(_, len)) => {
+                *inserted += 1;
+                (StorageOp::Put((self.keys + *inserted - 1).into(), len), None)
+            }
+            (Some(b'e'), StorageOp::Scan(key, max_length)) => {
+                (StorageOp::Scan(key, 1 + rng.below(max_length.into()) as u32), None)
+            }
+            (Some(b'f'), write @ StorageOp::Put(key, _)) => (StorageOp::Get(key), Some(write)),
+            (_, op) => (op, None),
+        }
+    }
+
+    fn random_op(
+        &self,
+        keys: &KeyGenerator,
+        op_index: u64,
+        inserted: u32,
+        rng: &mut Rng,
+    ) -> StorageOp {
+        let mut roll = rng.below(1_000_000) as u32;
+        let mut falls_in = |share: u32| {
+            let hit = roll < share;
+            roll = roll.wrapping_sub(share);
+            hit
+        };
+        let (reads, scans, deletes) =
+            (falls_in(self.reads), falls_in(self.scans), falls_in(self.deletes));
+        let number = match self.distribution {
+            KeyDistribution::Sequential => op_index % u64::from(self.keys.max(1)),
+            _ => keys.sample(OpKind::Get, rng, inserted.into(), (0, 1)),
+        };
+        let key = number as Key;
+        match (reads, scans, deletes) {
+            (true, ..) => StorageOp::Get(key),
+            (_, true, _) => StorageOp::Scan(key, self.scan_length),
+            (_, _, true) => StorageOp::Delete(key),
+            _ => StorageOp::Put(key, self.value_bytes),
+        }
+    }
+}

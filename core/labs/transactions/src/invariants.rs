@@ -1,0 +1,105 @@
+//! Isolation and durability invariants, checked against the observed history regardless of the
+//! configured level.
+
+use super::history::TransactionStatus;
+use super::keywords::{INVARIANTS, RECOVERED, STRICT_SERIALIZABLE};
+use super::metrics::DatabaseMetrics;
+use crate::Process;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeTable;
+use shardlab_runtime::lab::CheckInput;
+use shardlab_runtime::lab::Invariant;
+pub use shardlab_runtime::lab::NoMonitor;
+
+/// An index into `keywords::INVARIANTS`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct DatabaseInvariant(usize);
+
+type Observed<'p> = CheckInput<'p, NoMonitor, DatabaseMetrics>;
+
+impl DatabaseInvariant {
+    fn is_recovery(self) -> bool {
+        INVARIANTS[self.0].0 == RECOVERED
+    }
+
+    fn violated_at(self, observed: Observed<'_>) -> Option<u32> {
+        let (keyword, _) = INVARIANTS[self.0];
+        observed.metrics.violations.iter().find(|(level, _)| *level == keyword).map(|(_, seq)| *seq)
+    }
+}
+
+impl Invariant<Process> for DatabaseInvariant {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        INVARIANTS.iter().position(|(name, _)| *name == keyword).map(Self)
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        false
+    }
+
+    fn holds(self, observed: Observed<'_>) -> bool {
+        self.violated_at(observed).is_none()
+    }
+
+    fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
+        if self.is_recovery() {
+            let reason = match observed.metrics.is_down {
+                true => Some("the database has not opened again since it was off"),
+                false => (observed.metrics.history.open_count < 2)
+                    .then_some("the database was never off"),
+            };
+            return reason.filter(|_| self.holds(observed));
+        }
+        if observed.metrics.workload.committed > 0 {
+            if INVARIANTS[self.0].0 == STRICT_SERIALIZABLE && self.holds(observed) {
+                return Some(
+                    "real time is judged of sessions, not of clients that work by themselves",
+                );
+            }
+            let is_over_budget = observed.metrics.checker.is_over_budget() && self.holds(observed);
+            return is_over_budget
+                .then_some("more transactions met than the judge looks at: see drift");
+        }
+        let all = observed.metrics.history.transactions.iter();
+        let committed = all.filter(|it| it.status == TransactionStatus::Committed);
+        let Some(first_end) = committed.clone().filter_map(|it| it.until).min() else {
+            return Some("no transaction was committed");
+        };
+        let all_concurrent = INVARIANTS[self.0].0 == STRICT_SERIALIZABLE
+            && committed.clone().all(|it| it.from <= first_end);
+        (all_concurrent && self.holds(observed))
+            .then_some("no transaction began after another had committed")
+    }
+
+    fn describe(self, clusters: &[Observed<'_>], _: &NodeTable) -> String {
+        if self.is_recovery() {
+            let lost = clusters.iter().flat_map(|observed| &observed.metrics.history.lost_rows);
+            let lost: Vec<&str> = lost.map(|row| &**row).collect();
+            return match lost.as_slice() {
+                [] => String::from("nothing lost"),
+                rows => format!("lost: {}", rows.join(", ")),
+            };
+        }
+        let findings = clusters.iter().flat_map(|observed| &observed.metrics.verdict.findings);
+        let mut descriptions: Vec<String> = Vec::new();
+        for finding in findings.map(super::verdict::AnomalyFinding::text) {
+            if !descriptions.contains(&finding) {
+                descriptions.push(finding);
+            }
+        }
+        if INVARIANTS[self.0].0 == STRICT_SERIALIZABLE {
+            descriptions.extend(
+                clusters
+                    .iter()
+                    .find_map(|observed| observed.metrics.verdict.realtime_cycle.clone()),
+            );
+        }
+        if descriptions.is_empty() { String::from("no anomaly") } else { descriptions.join("; ") }
+    }
+
+    fn evidence(self, clusters: &[Observed<'_>]) -> Vec<u32> {
+        clusters.iter().filter_map(|observed| self.violated_at(*observed)).collect()
+    }
+}

@@ -1,0 +1,239 @@
+//! A database's metrics, history and isolation verdict.
+
+use super::DatabaseEvent;
+use super::history::{History, TransactionStatus};
+use super::keywords::RECOVERED;
+use super::message::{StepError, StepOutcome, StepResult, TxnAttemptOutcome};
+use super::online_checker::OnlineChecker;
+use super::verdict::{IsolationVerdict, check_history};
+use super::workload_metrics::{self, WorkloadMetrics};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::number::Number;
+use shardlab_base::{NodeId, Time};
+use shardlab_check::isolation::LEVELS;
+use shardlab_raft::{self as raft, Index, Term};
+use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
+use shardlab_runtime::metric::CommonMetrics;
+
+#[derive(Clone, Debug, Default)]
+pub struct DatabaseMetrics {
+    pub history: History,
+    pub workload: WorkloadMetrics,
+    pub checker: OnlineChecker,
+    pub verdict: Rc<IsolationVerdict>,
+    /// Violated invariants, each with the event that revealed the violation.
+    pub violations: Vec<(&'static str, u32)>,
+    last_seq: Option<u32>,
+    /// The node that last opened the database.
+    pub(super) primary: Option<NodeId>,
+    /// The Raft term in which `primary` opened the database.
+    term: Term,
+    /// Each node's term, and the history epoch in which it last opened the database.
+    node_epochs: BTreeMap<NodeId, (Term, u32)>,
+    /// The primary crashed and no node has opened the database since.
+    pub(super) is_down: bool,
+    /// Commits up to this log index have been reported.
+    reported_index: Index,
+}
+
+impl DatabaseMetrics {
+    pub(super) fn on_crash(&mut self, node: NodeId) {
+        self.is_down |= self.primary == Some(node);
+    }
+
+    /// Records total data loss. Replicas without logs elect no leader, so no event would reveal it.
+    pub(super) fn on_all_disks_wiped(&mut self) {
+        self.history.detect_lost_rows(&[]);
+        self.record_data_loss(self.last_seq.unwrap_or(0));
+    }
+
+    fn record_data_loss(&mut self, seq: u32) {
+        if !self.history.lost_rows.is_empty()
+            && !self.violations.iter().any(|(invariant, _)| *invariant == RECOVERED)
+        {
+            self.violations.push((RECOVERED, seq));
+        }
+    }
+
+    /// A counter for one session, or for the whole database.
+    fn count(&self, keyword: &str, session: Option<&str>) -> Option<u64> {
+        let is_selected = |name: &str| session.is_none_or(|session| session == name);
+        let ended = |status: TransactionStatus| {
+            let selected = self.history.transactions.iter().filter(|it| is_selected(&it.session));
+            selected.filter(|it| it.status == status).count() as u64
+        };
+        let steps = || self.history.steps.iter().filter(|step| is_selected(&step.outcome.session));
+        let workload_share = |count: u64| if session.is_none() { count } else { 0 };
+        let WorkloadMetrics { committed, aborted, timed_out, .. } = self.workload;
+        Some(match keyword {
+            "commits" => ended(TransactionStatus::Committed) + workload_share(committed),
+            "aborts" => ended(TransactionStatus::Aborted) + workload_share(aborted + timed_out),
+            "refusals" => {
+                // Statements of an already aborted transaction do not count again.
+                let already_aborted =
+                    |result: &StepResult| matches!(result, StepResult::Failed(StepError::Aborted));
+                let aborts_txn = |it: &StepOutcome| it.aborts_txn && !already_aborted(&it.result);
+                steps().filter(|step| aborts_txn(&step.outcome)).count() as u64
+                    + workload_share(aborted)
+            }
+            "blocks" => steps().filter(|step| !step.blocked_by.is_empty()).count() as u64,
+            _ => return None,
+        })
+    }
+
+    /// The value that a session last read from a row; `name` is `session.row`.
+    fn last_read(&self, name: &str) -> Option<i64> {
+        let (session, row) = name.split_once('.')?;
+        let selected = self.history.steps.iter().rev().filter(|it| *it.outcome.session == *session);
+        let mut rows = selected.filter_map(|step| match &step.outcome.result {
+            StepResult::Rows(rows) => rows.iter().find(|it| *it.name == *row),
+            _ => None,
+        });
+        rows.next().map(|row| row.value)
+    }
+}
+
+fn signed_count(value: i64) -> Number {
+    Number { millionths: value.saturating_mul(1_000_000), ..Number::count(0) }
+}
+
+impl MetricsCollector for DatabaseMetrics {
+    type Event = DatabaseEvent;
+
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        event: &DatabaseEvent,
+        common: &mut CommonMetrics,
+    ) {
+        self.last_seq = Some(seq);
+        let (term, epoch) = self.node_epochs.entry(node).or_default();
+        let is_primary = self.primary == Some(node);
+        match event {
+            // A paused leader may open the database after its successor has.
+            DatabaseEvent::Opened(rows) if *term < self.term => {
+                *epoch = self.history.open_deposed(rows);
+                return;
+            }
+            DatabaseEvent::Opened(_) => {
+                (self.primary, self.term, self.is_down) = (Some(node), *term, false);
+                *epoch = self.history.open_count + 1;
+            }
+            DatabaseEvent::Raft(raft::RaftEvent::RoleChanged { term: new, .. }) => {
+                *term = *new;
+                self.primary.take_if(|_| is_primary);
+            }
+            // The leader reports everything that waited for these entries in the same step.
+            DatabaseEvent::Raft(raft::RaftEvent::Committed { upto, .. }) if is_primary => {
+                self.reported_index = self.reported_index.max(*upto);
+            }
+            DatabaseEvent::CommitRecovered(index, _) if *index <= self.reported_index => return,
+            DatabaseEvent::CommitRecovered(index, _) => self.reported_index = *index,
+            // A deposed leader may belatedly report what its successor already found in the log.
+            DatabaseEvent::WorkloadCommitted(_) | DatabaseEvent::RolledBack(_) if !is_primary => {
+                return;
+            }
+            DatabaseEvent::StepExecuted(outcome) if !is_primary => {
+                return self.history.step_deposed((at, seq), *epoch, outcome);
+            }
+            _ => {}
+        }
+        self.workload.record(at, event, common);
+        if let DatabaseEvent::CommitRecovered(_, commit) = event
+            && commit.session_step.is_none()
+            && self.history.open_count > 0
+        {
+            self.workload.committed += 1;
+        }
+        let found_new = self.checker.record(event);
+        if !self.history.record(at, seq, event) && !found_new {
+            return;
+        }
+        self.record_data_loss(seq);
+        let verdict = self.checker.merge_into(check_history(&self.history));
+        for level in LEVELS {
+            let known = self.violations.iter().any(|(known, _)| *known == level);
+            if verdict.violated_levels.contains(&level) && !known {
+                self.violations.push((level, seq));
+            }
+        }
+        self.verdict = Rc::new(verdict);
+    }
+
+    fn aggregate<'m>(
+        keyword: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        now: Time,
+    ) -> Option<Number> {
+        if keyword == "anomalies" {
+            let all = clusters.clone().map(|metrics| metrics.verdict.findings.len() as u64);
+            return Some(Number::count(all.sum()));
+        }
+        if keyword == "drift" && clusters.clone().any(|metrics| metrics.workload.is_active()) {
+            let drift =
+                |metrics: &Self| metrics.history.total.abs_diff(metrics.history.expected_total);
+            return Some(Number::count(clusters.clone().map(drift).sum()));
+        }
+        if keyword == "total" {
+            let all = clusters.clone().map(|metrics| metrics.history.total);
+            return Some(signed_count(all.fold(0, i64::saturating_add)));
+        }
+        if let Some(number) = workload_metrics::metric(
+            keyword,
+            &clusters.clone().map(|metrics| &metrics.workload),
+            now,
+        ) {
+            return Some(number);
+        }
+        let all: Option<Vec<u64>> =
+            clusters.clone().map(|metrics| metrics.count(keyword, None)).collect();
+        Some(Number::count(all?.iter().sum()))
+    }
+
+    fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
+        let is_timed = matches!(keyword, "latency" | "p50" | "p99") && self.workload.committed == 0;
+        is_timed.then_some("no client has committed anything")
+    }
+
+    fn attempt_outcome(event: &DatabaseEvent) -> Option<AttemptOutcome> {
+        match event {
+            DatabaseEvent::AttemptEnded(attempt) => Some(match attempt.outcome {
+                TxnAttemptOutcome::Committed => AttemptOutcome::Succeeded(attempt.latency),
+                TxnAttemptOutcome::Aborted
+                | TxnAttemptOutcome::TimedOut
+                | TxnAttemptOutcome::Unknown => AttemptOutcome::Failed,
+            }),
+            DatabaseEvent::Opened(_)
+            | DatabaseEvent::StepExecuted(_)
+            | DatabaseEvent::WorkloadCommitted(_)
+            | DatabaseEvent::RolledBack(_)
+            | DatabaseEvent::Raft(_)
+            | DatabaseEvent::CommitRecovered(..) => None,
+        }
+    }
+
+    fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
+        match keyword {
+            "anomalies" => self.violations.first().map(|(_, seq)| *seq),
+            "commits" | "aborts" | "refusals" | "blocks" | "value" | "seen" | "total" | "drift" => {
+                self.last_seq
+            }
+            _ => None,
+        }
+    }
+
+    fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
+        match keyword {
+            "value" => {
+                let last = self.history.latest_committed(name)?;
+                self.history.versions[last].value.map(signed_count)
+            }
+            "seen" => self.last_read(name).map(signed_count),
+            _ => self.count(keyword, Some(name)).map(Number::count),
+        }
+    }
+}

@@ -1,0 +1,237 @@
+//! Sliding-window isolation checking of workload transactions.
+//!
+//! The transaction that closes a dependency cycle must precede one that has already committed: it
+//! read a version that the other replaced, or wrote an earlier one. Only such transactions trigger
+//! a check, which covers the last `WINDOW_SIZE` transactions. Checking stops after `MAX_CHECKS`.
+//!
+//! Cycles that exceed the window, and predicate anti-dependencies, are missed.
+
+use super::message::{AccessLog, DatabaseEvent};
+use super::verdict::{AnomalyFinding, IsolationVerdict, classify_anomalies};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::rc::Rc;
+use alloc::string::ToString;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use shardlab_check::isolation::{
+    Level, StatementRead, Transaction, TxnHistory, TxnOutcome, Version, check_exact,
+};
+use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
+use shardlab_isolation::{AccessKind, Key, TransactionId, VersionId};
+
+pub const WINDOW_SIZE: usize = 128;
+pub const MAX_CHECKS: u32 = 4_000;
+
+#[derive(Debug)]
+struct FinishedTxn {
+    is_committed: bool,
+    accesses: Vec<AccessKind>,
+}
+
+impl FinishedTxn {
+    /// Whether a rollback to a savepoint undid the version.
+    fn rolled_back(&self, version: VersionId) -> bool {
+        self.accesses.iter().any(|it| matches!(it, AccessKind::Undo(_, id) if *id == version))
+    }
+
+    /// The final version written to each key.
+    fn writes(&self) -> BTreeMap<Key, VersionId> {
+        let mut writes = BTreeMap::new();
+        for access in &self.accesses {
+            if let AccessKind::Write(key, version, _) = access
+                && !self.rolled_back(*version)
+            {
+                writes.insert(*key, *version);
+            }
+        }
+        writes
+    }
+
+    fn has_written(&self, version: VersionId) -> bool {
+        self.accesses.iter().any(|it| matches!(it, AccessKind::Write(_, id, _) if *id == version))
+    }
+
+    /// Versions read from other transactions, grouped by statement.
+    fn reads(&self) -> impl Iterator<Item = impl Iterator<Item = (Key, VersionId)>> {
+        let reads = self.accesses.iter().filter_map(|access| match access {
+            AccessKind::Read(_, seen) => Some(seen),
+            AccessKind::Write(..) | AccessKind::Undo(..) => None,
+        });
+        reads.map(|seen| seen.iter().copied().filter(|(_, version)| !self.has_written(*version)))
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct OnlineChecker {
+    /// Row names, indexed by key.
+    names: Rc<[Arc<str>]>,
+    /// The newest committed version of each row.
+    newest: BTreeMap<Key, VersionId>,
+    /// Versions whose reader committed before their writer finished.
+    dirty_reads: BTreeSet<VersionId>,
+    open: BTreeMap<TransactionId, Vec<AccessKind>>,
+    window: VecDeque<Rc<FinishedTxn>>,
+    checks: u32,
+    findings: Vec<AnomalyFinding>,
+    violated_levels: Vec<Level>,
+}
+
+impl OnlineChecker {
+    /// Returns true if the event reveals a new anomaly or violated level.
+    pub(super) fn record(&mut self, event: &DatabaseEvent) -> bool {
+        match event {
+            DatabaseEvent::Opened(rows) => {
+                // Open transactions are lost and version IDs restart.
+                self.names = rows.iter().map(|row| row.row.clone()).collect();
+                self.newest = (0..).zip(rows.iter()).map(|(key, it)| (key, it.version)).collect();
+                (self.dirty_reads, self.open) = (BTreeSet::new(), BTreeMap::new());
+                self.window.clear();
+                false
+            }
+            DatabaseEvent::WorkloadCommitted(commit) => self.ingest(&commit.access_log),
+            DatabaseEvent::StepExecuted(_)
+            | DatabaseEvent::AttemptEnded(_)
+            | DatabaseEvent::RolledBack(_)
+            | DatabaseEvent::Raft(_)
+            | DatabaseEvent::CommitRecovered(..) => false,
+        }
+    }
+
+    #[must_use]
+    pub fn is_over_budget(&self) -> bool {
+        self.checks > MAX_CHECKS
+    }
+
+    pub(super) fn merge_into(&self, mut verdict: IsolationVerdict) -> IsolationVerdict {
+        for finding in &self.findings {
+            if !verdict.findings.iter().any(|known| known.phenomenon == finding.phenomenon) {
+                verdict.findings.push(finding.clone());
+            }
+        }
+        verdict.findings.sort_by_key(|it| it.phenomenon);
+        let new_levels =
+            self.violated_levels.iter().filter(|level| !verdict.violated_levels.contains(level));
+        let new_levels: Vec<Level> = new_levels.copied().collect();
+        verdict.violated_levels.extend(new_levels);
+        verdict
+    }
+
+    fn ingest(&mut self, access_log: &AccessLog) -> bool {
+        for access in &access_log.accesses {
+            self.open.entry(access.txn).or_default().push(access.kind.clone());
+        }
+        let mut found_new = false;
+        for (id, is_committed) in &access_log.ended {
+            let accesses = self.open.remove(id).unwrap_or_default();
+            let txn = FinishedTxn { is_committed: *is_committed, accesses };
+            let is_suspect = self.may_close_cycle(&txn);
+            self.window.push_back(Rc::new(txn));
+            if self.window.len() > WINDOW_SIZE {
+                self.window.pop_front();
+            }
+            if is_suspect && !self.is_over_budget() {
+                self.checks += 1;
+                found_new |= self.check_window();
+            }
+        }
+        found_new
+    }
+
+    /// Whether the transaction precedes one that already finished, or is involved in a dirty read.
+    /// Also updates `newest` and `dirty_reads`.
+    fn may_close_cycle(&mut self, txn: &FinishedTxn) -> bool {
+        let mut is_suspect = txn.accesses.iter().any(|access| match access {
+            AccessKind::Write(_, version, _) => self.dirty_reads.contains(version),
+            AccessKind::Read(..) | AccessKind::Undo(..) => false,
+        });
+        if !txn.is_committed {
+            return is_suspect;
+        }
+        for (key, version) in txn.reads().flatten() {
+            let newest = self.newest.get(&key).copied().unwrap_or(0);
+            is_suspect |= version != newest;
+            if version > newest {
+                self.dirty_reads.insert(version);
+            }
+        }
+        for (key, version) in txn.writes().iter() {
+            let newest = self.newest.entry(*key).or_default();
+            is_suspect |= *version < *newest;
+            *newest = (*newest).max(*version);
+        }
+        is_suspect
+    }
+
+    /// Returns true on a new anomaly or violated level.
+    fn check_window(&mut self) -> bool {
+        let (mut symbols, names) = (SymbolTable::default(), &self.names);
+        let name = |key: Key| usize::try_from(key).ok().and_then(|at| names.get(at));
+        let row = |symbols: &mut SymbolTable, key: Key| match name(key) {
+            Some(name) => symbols.intern(name),
+            None => symbols.intern(&alloc::format!("row {}", key + 1)),
+        };
+        let (mut versions, mut predicate_reads) = (Vec::new(), Vec::new());
+        let mut known: BTreeSet<VersionId> = BTreeSet::new();
+        for (by, txn) in (0..).zip(&self.window) {
+            for access in &txn.accesses {
+                let AccessKind::Write(key, number, value) = access else { continue };
+                let (key, number, by) = (row(&mut symbols, *key), *number, Some(by));
+                let value = value.map_or(ABSENT, |value| symbols.intern(&value.to_string()));
+                let is_retained = !txn.rolled_back(number);
+                versions.push(Version { writer: by, key, number, value, is_retained });
+                known.insert(number);
+            }
+        }
+        let matches = |_: Symbol, _: Symbol| true;
+        for (by, txn) in (0..).zip(&self.window) {
+            for statement in txn.reads() {
+                let mut seen = Vec::new();
+                for (key, number) in statement {
+                    let key = row(&mut symbols, key);
+                    if known.insert(number) {
+                        // The writer is outside the window.
+                        let value = symbols.intern("an older value");
+                        versions.push(Version {
+                            writer: None,
+                            key,
+                            number,
+                            value,
+                            is_retained: true,
+                        });
+                    }
+                    seen.push((key, number));
+                }
+                let keys = Some(seen.iter().map(|(key, _)| *key).collect());
+                predicate_reads.push(StatementRead { reader: by, keys, predicate: matches, seen });
+            }
+        }
+        let all = (1..).zip(&self.window).map(|(index, txn)| Transaction {
+            client: ABSENT,
+            call_time: index,
+            return_time: OPEN,
+            outcome: if txn.is_committed { TxnOutcome::Committed } else { TxnOutcome::Aborted },
+            accesses: Vec::new(),
+            display_id: index,
+        });
+        let history = TxnHistory { transactions: all.collect(), symbols };
+        let report = check_exact(&history, &versions, &predicate_reads);
+        let (weakest, stronger) = report.violated_levels();
+        let mut found_new = false;
+        for level in weakest.into_iter().chain(stronger) {
+            if !self.violated_levels.contains(&level) {
+                self.violated_levels.push(level);
+                found_new = true;
+            }
+        }
+        let writes = |at: u32| versions.iter().any(|version| version.writer == Some(at));
+        for mut finding in classify_anomalies(&writes, report.anomalies) {
+            if !self.findings.iter().any(|known| known.phenomenon == finding.phenomenon) {
+                // Workload transactions are not displayed, so edges cannot refer to them.
+                finding.links.clear();
+                self.findings.push(finding);
+                found_new = true;
+            }
+        }
+        found_new
+    }
+}

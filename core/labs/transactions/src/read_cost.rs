@@ -1,0 +1,17 @@
+//! Attributes no message to key-value reads: all client traffic is transactional.
+
+use super::{DatabaseEvent, Message, Process};
+use shardlab_runtime::lab::{MessageRole, ReadAttribution};
+
+impl ReadAttribution<DatabaseEvent> for Process {
+    fn message_role(message: &Message) -> MessageRole {
+        match message {
+            Message::Request(_)
+            | Message::Response(_)
+            | Message::Raft(_)
+            | Message::Step(_)
+            | Message::StepAck(..)
+            | Message::Redirect(_) => MessageRole::Other,
+        }
+    }
+}

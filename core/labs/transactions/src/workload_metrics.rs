@@ -1,0 +1,124 @@
+//! Throughput, latency and wasted work of a generated workload.
+
+use super::message::{ConflictDetail, DatabaseEvent, TxnAttempt, TxnAttemptOutcome};
+use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::{Duration, Time};
+use shardlab_runtime::metric::{CommonMetrics, Histogram};
+
+#[derive(Clone, Debug, Default)]
+pub struct WorkloadMetrics {
+    pub committed: u64,
+    /// Attempts aborted by the database.
+    pub aborted: u64,
+    /// The latest conflict and the client that it aborted.
+    pub conflict: (u32, ConflictDetail),
+    /// Attempts abandoned before commit.
+    pub timed_out: u64,
+    /// Commits whose outcome the client never learned. Not counted as aborts.
+    unknown: u64,
+    /// Reads tracked by SSI before and since the database last opened.
+    tracked_reads: (u64, u64),
+    retries: u64,
+    statements: u64,
+    wasted_statements: u64,
+    /// Time from the first attempt to the commit acknowledgement.
+    latency: Histogram,
+}
+
+impl WorkloadMetrics {
+    pub fn record(&mut self, at: Time, event: &DatabaseEvent, common: &mut CommonMetrics) {
+        let TxnAttempt { client, latency, statements, is_retry, outcome, conflict: reason } =
+            match event {
+                DatabaseEvent::Opened(_) => {
+                    self.tracked_reads = (self.tracked_reads.0 + self.tracked_reads.1, 0);
+                    return;
+                }
+                DatabaseEvent::WorkloadCommitted(commit) => {
+                    self.tracked_reads.1 = commit.access_log.tracked_reads;
+                    self.committed += 1;
+                    return;
+                }
+                DatabaseEvent::AttemptEnded(attempt) => &**attempt,
+                DatabaseEvent::StepExecuted(_)
+                | DatabaseEvent::RolledBack(_)
+                | DatabaseEvent::Raft(_)
+                | DatabaseEvent::CommitRecovered(..) => return,
+            };
+        let statements = u64::from(*statements);
+        self.statements += statements;
+        self.retries += u64::from(*is_retry);
+        let bucket = common.series.bucket_mut(at);
+        match outcome {
+            TxnAttemptOutcome::Committed => {
+                self.latency.add(*latency);
+                bucket.succeeded += 1;
+                bucket.latency_sum += latency.0;
+                bucket.latency_max = bucket.latency_max.max(latency.0);
+                return;
+            }
+            TxnAttemptOutcome::Unknown => {
+                self.unknown += 1;
+                bucket.failed += 1;
+                return;
+            }
+            TxnAttemptOutcome::TimedOut => self.timed_out += 1,
+            TxnAttemptOutcome::Aborted => self.aborted += 1,
+        }
+        if reason.text.is_some() {
+            self.conflict = (*client, reason.clone());
+        }
+        self.wasted_statements += statements;
+        bucket.failed += 1;
+    }
+
+    #[must_use]
+    pub fn is_active(&self) -> bool {
+        self.committed > 0 || self.attempts() > 0
+    }
+
+    fn attempts(&self) -> u64 {
+        self.latency.total() + self.aborted + self.timed_out + self.unknown
+    }
+}
+
+/// Aggregates a metric over clusters. `None` without attempts, or for a latency without commits.
+pub fn metric<'m>(
+    keyword: &str,
+    clusters: &(impl Iterator<Item = &'m WorkloadMetrics> + Clone),
+    now: Time,
+) -> Option<Number> {
+    let sum = |field: fn(&WorkloadMetrics) -> u64| -> u64 { clusters.clone().map(field).sum() };
+    let attempts = sum(WorkloadMetrics::attempts);
+    let done = sum(|metrics| metrics.latency.total());
+    let longest = |field: &dyn Fn(&WorkloadMetrics) -> Duration| {
+        (done > 0).then(|| {
+            Number::time(clusters.clone().map(|metrics| field(metrics).0).max().unwrap_or(0))
+        })
+    };
+    if attempts == 0 {
+        return None;
+    }
+    Some(match keyword {
+        "throughput" => {
+            Number::rate(u128::from(done) * 1_000_000_000_000 / u128::from(now.0.max(1)))
+        }
+        "latency" => longest(&|metrics| metrics.latency.mean())?,
+        "p50" => longest(&|metrics| metrics.latency.quantile(500))?,
+        "p99" => longest(&|metrics| metrics.latency.quantile(990))?,
+        "retries" => Number::count(sum(|metrics| metrics.retries)),
+        "failed" => Number::count(sum(|metrics| metrics.timed_out + metrics.unknown)),
+        "unknown-commits" => Number::count(sum(|metrics| metrics.unknown)),
+        "tracked-reads" => {
+            Number::count(sum(|metrics| metrics.tracked_reads.0 + metrics.tracked_reads.1))
+        }
+        "abort-rate" => Number::share(fraction_millionths(
+            sum(|metrics| metrics.aborted + metrics.timed_out),
+            attempts,
+        )),
+        "wasted" => Number::share(fraction_millionths(
+            sum(|metrics| metrics.wasted_statements),
+            sum(|metrics| metrics.statements),
+        )),
+        _ => return None,
+    })
+}

@@ -1,0 +1,338 @@
+//! An enum over all placement strategies, so that a map can be cloned and compared.
+
+use super::keys::KeySet;
+use super::layered::Layered;
+use super::preset::PresetRing;
+use super::ring::{HashSpace, shares};
+use super::{
+    Anchor, Bounded, Directory, HashedKey, Jump, List, Maglev, ManualRing, Modulo, MultiProbe,
+    NodeSpec, Owners, Placement, Range, Rendezvous, Ring, Skeleton, Slots, Strategy,
+};
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_base::hash::mix;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PlacementMap {
+    Modulo(Modulo),
+    Ring(Ring),
+    ManualRing(ManualRing),
+    Preset(PresetRing),
+    Rendezvous(Rendezvous),
+    Skeleton(Skeleton),
+    Jump(Jump),
+    Maglev(Maglev),
+    MultiProbe(MultiProbe),
+    Bounded(Bounded),
+    Anchor(Anchor),
+    Slots(Slots),
+    Range(Range),
+    List(List),
+    Layered(Layered),
+    Directory(Directory),
+}
+
+impl PlacementMap {
+    #[must_use]
+    pub fn new(strategy: &Strategy) -> Self {
+        match strategy {
+            Strategy::Modulo => Self::Modulo(Modulo::default()),
+            Strategy::Ring {
+                space: circle @ (HashSpace::Ketama | HashSpace::Cassandra | HashSpace::Random),
+                ..
+            } => Self::Preset(PresetRing::new(*circle)),
+            Strategy::Ring { vnodes, space: circle } => {
+                Self::Ring(Ring::in_space(*circle, *vnodes))
+            }
+            Strategy::ManualRing { points } => Self::ManualRing(ManualRing::new(points)),
+            Strategy::Rendezvous => Self::Rendezvous(Rendezvous::default()),
+            Strategy::Skeleton { fanout: fan } => Self::Skeleton(Skeleton::new(*fan)),
+            Strategy::Jump => Self::Jump(Jump::default()),
+            Strategy::Maglev { size } => Self::Maglev(Maglev::new(*size)),
+            Strategy::MultiProbe { probes } => Self::MultiProbe(MultiProbe::new(*probes)),
+            Strategy::Bounded { vnodes, slack_percent: over } => {
+                Self::Bounded(Bounded::new(*vnodes, *over))
+            }
+            Strategy::Anchor { capacity } => Self::Anchor(Anchor::new(*capacity)),
+            Strategy::Slots { count, slotting } => Self::Slots(Slots::new(*count, *slotting)),
+            Strategy::Range { splits, ranges_per_node: each, .. } => {
+                Self::Range(Range::new(splits, *each))
+            }
+            Strategy::List { values } => Self::List(List::new(values)),
+            Strategy::Layered { levels } => Self::Layered(Layered::new(levels)),
+            Strategy::Directory => Self::Directory(Directory::default()),
+        }
+    }
+
+    #[must_use]
+    pub fn with_nodes(strategy: &Strategy, specs: &[NodeSpec<'_>]) -> Self {
+        let mut map = Self::new(strategy);
+        match &mut map {
+            // Batch joins build tables once and space tokens evenly.
+            Self::Maglev(maglev) => maglev.join_all(specs),
+            Self::Preset(preset) => preset.join_all(specs),
+            Self::Ring(ring) => ring.join_all(specs),
+            _ => specs.iter().for_each(|spec| map.join(spec)),
+        }
+        map
+    }
+
+    /// Whether `count` initial nodes should join at once, to build a table once, space tokens
+    /// evenly or sort a small ring once.
+    #[must_use]
+    pub fn prefers_batch_join(&self, count: usize) -> bool {
+        match self {
+            Self::Ring(ring) => ring.is_small_with(count),
+            _ => matches!(self, Self::Maglev(_) | Self::Preset(_)),
+        }
+    }
+
+    /// Lookups are invalid until `advance` returns true.
+    pub fn join_deferred(&mut self, specs: &[NodeSpec<'_>]) {
+        match self {
+            Self::Maglev(maglev) => maglev.join_deferred(specs),
+            Self::Ring(ring) => ring.join_all(specs),
+            // Only the initial nodes get evenly spaced tokens.
+            Self::Preset(preset) if preset.ring().points().is_empty() => preset.join_all(specs),
+            _ => specs.iter().for_each(|spec| self.join(spec)),
+        }
+    }
+
+    /// Lookups are invalid until `advance` returns true.
+    pub fn leave_deferred(&mut self, node: NodeId) {
+        match self {
+            Self::Maglev(maglev) => maglev.leave_deferred(node),
+            _ => self.leave(node),
+        }
+    }
+
+    /// Continues a deferred rebuild until `budget` is spent. Returns true when the map is usable.
+    pub fn advance(&mut self, budget: &mut u64) -> bool {
+        match self {
+            Self::Maglev(maglev) => maglev.advance(budget),
+            _ => true,
+        }
+    }
+
+    /// Approximate cost of a lookup, in visits to a node, point or slot.
+    #[must_use]
+    pub fn lookup_cost(&self) -> u64 {
+        match self {
+            Self::Rendezvous(_) => self.memory_bytes() / 16 + 4,
+            Self::MultiProbe(probe) => 16 * u64::from(probe.probes()) + 4,
+            Self::Skeleton(_) | Self::Jump(_) | Self::Anchor(_) => 64,
+            _ => 16,
+        }
+    }
+
+    /// Approximate cost of a join or leave, excluding deferred rebuilds.
+    #[must_use]
+    pub fn change_cost(&self) -> u64 {
+        64 + match self {
+            Self::Maglev(_) => 0,
+            Self::Layered(_) | Self::Slots(_) => 2 * self.partition_owners().len() as u64,
+            Self::Directory(_) => self.memory_bytes(),
+            _ => self.points().len() as u64,
+        }
+    }
+
+    /// Lets data-dependent strategies choose split points or assign tenants.
+    pub fn fit_to_keys<'k>(&mut self, keys: impl ExactSizeIterator<Item = &'k [u8]>) {
+        match self {
+            Self::Range(range) => range.fit_to_keys(keys),
+            Self::Directory(directory) => directory.fit_to_keys(keys),
+            _ => {}
+        }
+    }
+
+    #[must_use]
+    pub fn needs_key_sample(&self) -> bool {
+        matches!(self, Self::Range(_) | Self::Directory(_))
+    }
+
+    /// Assigns the key's slot, range, value or tenant to `node`. Returns false if the strategy does
+    /// not support that.
+    pub fn assign(&mut self, key: &[u8], node: NodeId) -> bool {
+        match self {
+            Self::Slots(slots) => slots.assign(slots.slot(HashedKey::new(key)), node),
+            Self::Layered(layered) => layered.assign(layered.partition(key), node),
+            Self::Range(range) => range.assign(key, node),
+            Self::List(list) => list.assign(super::list::first_part(key), node),
+            Self::Directory(directory) => directory.assign(super::list::first_part(key), node),
+            _ => return false,
+        }
+        true
+    }
+
+    /// Sorted ring points; empty without a ring.
+    #[must_use]
+    pub fn points(&self) -> &[(u64, NodeId)] {
+        match self {
+            Self::Ring(ring) => ring.points(),
+            Self::ManualRing(manual) => manual.ring().points(),
+            Self::Preset(preset) => preset.ring().points(),
+            Self::MultiProbe(probe) => probe.points(),
+            Self::Bounded(bounded) => bounded.ring().points(),
+            _ => &[],
+        }
+    }
+
+    /// The owner of each slot or fixed partition; empty if there are none.
+    #[must_use]
+    pub fn partition_owners(&self) -> &[NodeId] {
+        match self {
+            Self::Slots(slots) => slots.slot_owners(),
+            Self::Layered(layered) => layered.partition_owners(),
+            Self::Maglev(maglev) => maglev.table(),
+            _ => &[],
+        }
+    }
+
+    /// Each node's share of the hash space, in millionths.
+    #[must_use]
+    pub fn shares(&self, nodes: &[NodeId]) -> Vec<u32> {
+        // Tables can have millions of slots, so count in one pass.
+        let width = nodes.iter().map(|node| node.index() + 1).max().unwrap_or(0);
+        let counted = |owners: &mut dyn Iterator<Item = NodeId>| -> Vec<u32> {
+            let mut counts = alloc::vec![0_u64; width];
+            let mut total = 0;
+            for owner in owners {
+                if let Some(count) = counts.get_mut(owner.index()) {
+                    *count += 1;
+                }
+                total += 1;
+            }
+            let count = |node: &NodeId| counts.get(node.index()).copied().unwrap_or(0);
+            nodes.iter().map(|node| (count(node) * 1_000_000 / total.max(1)) as u32).collect()
+        };
+        match self {
+            Self::MultiProbe(probe) => counted(&mut probe.sample()),
+            _ if !self.points().is_empty() => shares(self.points(), nodes),
+            _ if !self.partition_owners().is_empty() => {
+                counted(&mut self.partition_owners().iter().copied())
+            }
+            _ => nodes.iter().map(|node| self.share(*node)).collect(),
+        }
+    }
+
+    /// Nodes in the key's order of preference. Rings go clockwise and omit nodes without points.
+    /// Other strategies list the replicas, then the rest by rendezvous hash, so that membership
+    /// changes keep their relative order.
+    #[must_use]
+    pub fn preference_list(
+        &self,
+        key: HashedKey<'_>,
+        nodes: impl Iterator<Item = NodeId>,
+    ) -> Vec<NodeId> {
+        let ring = match self {
+            Self::Ring(ring) => Some(ring),
+            Self::ManualRing(manual) => Some(manual.ring()),
+            Self::Preset(preset) => Some(preset.ring()),
+            Self::Bounded(bounded) => Some(bounded.ring()),
+            _ => None,
+        };
+        let (at, points) = match (self, ring) {
+            (Self::MultiProbe(probe), _) => (probe.best_probe(key.position), probe.points()),
+            (_, Some(ring)) => (ring.space().position(key), ring.points()),
+            (_, None) => {
+                let mut order = self.owners(key, Owners::MAX).as_slice().to_vec();
+                let rank = |node: NodeId| (mix(key.position ^ mix(u64::from(node.0))), node);
+                let mut rest: Vec<(u64, NodeId)> =
+                    nodes.filter(|node| !order.contains(node)).map(rank).collect();
+                rest.sort();
+                order.extend(rest.into_iter().map(|(_, node)| node));
+                return order;
+            }
+        };
+        let from = points.partition_point(|(point, _)| *point < at);
+        // Stop once every node is listed.
+        let total = ring.map_or(usize::MAX, Ring::node_count);
+        let mut order = Vec::new();
+        for (_, node) in points[from..].iter().chain(&points[..from]) {
+            if order.len() == total {
+                break;
+            }
+            if !order.contains(node) {
+                order.push(*node);
+            }
+        }
+        order
+    }
+
+    fn inner(&self) -> &dyn Placement {
+        match self {
+            Self::Modulo(map) => map,
+            Self::Ring(map) => map,
+            Self::ManualRing(map) => map,
+            Self::Preset(map) => map,
+            Self::Rendezvous(map) => map,
+            Self::Skeleton(map) => map,
+            Self::Jump(map) => map,
+            Self::Maglev(map) => map,
+            Self::MultiProbe(map) => map,
+            Self::Bounded(map) => map,
+            Self::Anchor(map) => map,
+            Self::Slots(map) => map,
+            Self::Range(map) => map,
+            Self::List(map) => map,
+            Self::Layered(map) => map,
+            Self::Directory(map) => map,
+        }
+    }
+
+    fn inner_mut(&mut self) -> &mut dyn Placement {
+        match self {
+            Self::Modulo(map) => map,
+            Self::Ring(map) => map,
+            Self::ManualRing(map) => map,
+            Self::Preset(map) => map,
+            Self::Rendezvous(map) => map,
+            Self::Skeleton(map) => map,
+            Self::Jump(map) => map,
+            Self::Maglev(map) => map,
+            Self::MultiProbe(map) => map,
+            Self::Bounded(map) => map,
+            Self::Anchor(map) => map,
+            Self::Slots(map) => map,
+            Self::Range(map) => map,
+            Self::List(map) => map,
+            Self::Layered(map) => map,
+            Self::Directory(map) => map,
+        }
+    }
+}
+
+impl Placement for PlacementMap {
+    fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
+        self.inner().owners(key, count)
+    }
+
+    fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
+        self.inner().owner(key)
+    }
+
+    fn place_keys(
+        &self,
+        keys: &KeySet,
+        range: core::ops::Range<usize>,
+        assignments: &mut Vec<NodeId>,
+    ) {
+        self.inner().place_keys(keys, range, assignments);
+    }
+
+    fn share(&self, node: NodeId) -> u32 {
+        self.inner().share(node)
+    }
+
+    fn memory_bytes(&self) -> u64 {
+        self.inner().memory_bytes()
+    }
+
+    fn join(&mut self, spec: &NodeSpec<'_>) {
+        self.inner_mut().join(spec);
+    }
+
+    fn leave(&mut self, node: NodeId) {
+        self.inner_mut().leave(node);
+    }
+}

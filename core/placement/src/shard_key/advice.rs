@@ -1,0 +1,360 @@
+//! Ranks candidate shard keys and explains the recommendation.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::{Candidate, ShardingRequirements, is_eligible};
+
+/// Highest acceptable max/mean load.
+pub const MAX_IMBALANCE: f64 = 2.0;
+
+/// Fewer distinct values per node cannot be spread evenly.
+const MIN_VALUES_PER_NODE: usize = 4;
+
+/// Growth factors above this are not worth a caveat.
+const MAX_REPORTED_HEADROOM: f64 = 50.0;
+
+/// Keys whose busiest nodes differ by less than this share of the queries are equally good.
+const TIE_TOLERANCE: f64 = 0.02;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Advice {
+    pub headline: String,
+    /// Candidate indexes, best first.
+    pub ranking: Vec<usize>,
+    /// False if the best candidate is merely the least bad.
+    pub is_sound: bool,
+    pub reasons: Vec<String>,
+    /// Actions needed to adopt the key.
+    pub steps: Vec<String>,
+    /// Conditions that would change the recommendation.
+    pub caveats: Vec<String>,
+}
+
+/// Ordered from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Flaw {
+    None,
+    /// Skewed, but dedicated nodes for a few hot values would fix it.
+    HotValues,
+    NeverQueried,
+    Skewed,
+    LowCardinality,
+}
+
+impl Flaw {
+    fn of(candidate: &Candidate, requirements: &ShardingRequirements) -> Self {
+        if candidate.distinct < MIN_VALUES_PER_NODE * requirements.nodes as usize {
+            Self::LowCardinality
+        } else if candidate.imbalance > MAX_IMBALANCE
+            && candidate
+                .isolation
+                .as_ref()
+                .is_none_or(|isolation| isolation.imbalance > MAX_IMBALANCE)
+        {
+            Self::Skewed
+        } else if candidate.single_node_share == 0.0 && !requirements.queries.is_empty() {
+            Self::NeverQueried
+        } else if candidate.imbalance > MAX_IMBALANCE {
+            Self::HotValues
+        } else {
+            Self::None
+        }
+    }
+
+    /// Query fan-out and skew rank equally.
+    fn severity(self) -> u8 {
+        match self {
+            Self::None | Self::HotValues => 0,
+            Self::NeverQueried | Self::Skewed => 1,
+            Self::LowCardinality => 2,
+        }
+    }
+}
+
+fn is_sound(candidate: &Candidate, requirements: &ShardingRequirements) -> bool {
+    Flaw::of(candidate, requirements).severity() == 0
+}
+
+#[must_use]
+pub fn describe_flaw(candidate: &Candidate, requirements: &ShardingRequirements) -> Option<String> {
+    Some(match Flaw::of(candidate, requirements) {
+        Flaw::None if candidate.key.by_range && candidate.is_monotonic => {
+            String::from("every new row goes to the last node")
+        }
+        Flaw::None => return None,
+        Flaw::HotValues => {
+            format!(
+                "{} {}",
+                format_hot_values(candidate)?,
+                if has_single_hot_value(candidate) { "is large" } else { "are large" }
+            )
+        }
+        Flaw::NeverQueried => {
+            format!("no query gives its exact value, so each asks all {} nodes", requirements.nodes)
+        }
+        Flaw::Skewed => format!("max/mean load is {:.1}", candidate.imbalance),
+        Flaw::LowCardinality if candidate.distinct == 1 => {
+            String::from("one value: one node would hold all")
+        }
+        Flaw::LowCardinality => {
+            format!("{} values are too few for {} nodes", candidate.distinct, requirements.nodes)
+        }
+    })
+}
+
+fn has_single_hot_value(candidate: &Candidate) -> bool {
+    candidate.isolation.as_ref().is_some_and(|isolation| isolation.hot_values.len() == 1)
+}
+
+fn format_hot_values(candidate: &Candidate) -> Option<String> {
+    let all = candidate.isolation.as_ref()?.hot_values.iter();
+    Some(all.map(|it| format!("“{}”", it.value)).collect::<Vec<_>>().join(", "))
+}
+
+fn percent(share: f64) -> String {
+    match share * 100.0 {
+        whole if whole >= 9.95 || whole == 0.0 => format!("{whole:.0} %"),
+        small => format!("{small:.1} %"),
+    }
+}
+
+#[must_use]
+pub fn candidate_name(candidate: &Candidate, names: &[String]) -> String {
+    let columns = candidate.key.columns.iter().filter_map(|column| names.get(*column));
+    let columns = columns.cloned().collect::<Vec<_>>().join(" + ");
+    if candidate.key.by_range { format!("ranges of {columns}") } else { columns }
+}
+
+/// Recommends the evenly spread key whose busiest node serves the fewest queries. Returns `None`
+/// without candidates.
+#[must_use]
+pub fn advise(
+    candidates: &[Candidate],
+    names: &[String],
+    requirements: &ShardingRequirements,
+) -> Option<Advice> {
+    let mut ranking: Vec<usize> = (0..candidates.len()).collect();
+    ranking.sort_by(|one, other| {
+        let [one, other] = [&candidates[*one], &candidates[*other]];
+        let severity = |it: &Candidate| Flaw::of(it, requirements).severity();
+        // Among low-cardinality keys, balance outranks query locality.
+        let unequal =
+            if severity(one) == 2 { (one.imbalance, other.imbalance) } else { (0.0, 0.0) };
+        let busiest = |it: &Candidate| (it.peak_query_share / TIE_TOLERANCE + 0.5) as u32;
+        let is_ineligible = |it: &Candidate| !is_eligible(&it.key, &requirements.queries);
+        (is_ineligible(one), severity(one))
+            .cmp(&(is_ineligible(other), severity(other)))
+            .then(unequal.0.total_cmp(&unequal.1))
+            .then(busiest(one).cmp(&busiest(other)))
+            .then(one.mean_fan_out.total_cmp(&other.mean_fan_out))
+            .then(one.key.columns.len().cmp(&other.key.columns.len()))
+            // Higher cardinality leaves more room to grow.
+            .then(other.distinct.cmp(&one.distinct))
+            .then(one.imbalance.total_cmp(&other.imbalance))
+    });
+    let best = &candidates[*ranking.first()?];
+    Some(Advice {
+        headline: headline(best, names, requirements),
+        is_sound: is_sound(best, requirements),
+        reasons: reasons(candidates, &ranking, names, requirements),
+        steps: steps(candidates, best, names),
+        caveats: caveats(candidates, &ranking, names, requirements),
+        ranking,
+    })
+}
+
+fn headline(best: &Candidate, names: &[String], requirements: &ShardingRequirements) -> String {
+    let key = candidate_name(best, names);
+    let dedicated = match &best.isolation {
+        Some(isolation) if isolation.hot_values.iter().map(|it| it.nodes).sum::<u32>() == 1 => {
+            "a node of its own"
+        }
+        _ if has_single_hot_value(best) => "nodes of its own",
+        _ => "nodes of their own",
+    };
+    let headline = match format_hot_values(best) {
+        _ if !is_sound(best, requirements) => {
+            format!("No column is a good key. The least bad is {key}.")
+        }
+        Some(large) => format!("Shard by {key}, and give {large} {dedicated}."),
+        None => format!("Shard by {key}."),
+    };
+    // Lead with the warning that the workload is a guess.
+    match headline.split_at_checked(1) {
+        Some((first, rest)) if requirements.guessed => {
+            format!("If the queries are as guessed: {}{rest}", first.to_lowercase())
+        }
+        _ => headline,
+    }
+}
+
+fn reasons(
+    candidates: &[Candidate],
+    ranking: &[usize],
+    names: &[String],
+    requirements: &ShardingRequirements,
+) -> Vec<String> {
+    let best = &candidates[ranking[0]];
+    let mut reasons = Vec::new();
+    if let Some(flaw) = describe_flaw(best, requirements).filter(|_| !is_sound(best, requirements))
+    {
+        reasons.push(format!("Every column has a flaw. Of this one: {flaw}."));
+    }
+    reasons.push(match best.single_node_share {
+        _ if requirements.queries.is_empty() => {
+            String::from("Nobody has said how the table is asked.")
+        }
+        // Already reported as the flaw.
+        0.0 if Flaw::of(best, requirements) == Flaw::NeverQueried => String::new(),
+        0.0 => format!("No query gives it, so each asks all {} nodes.", requirements.nodes),
+        share if share > 0.999 => String::from("Every query is answered by one node."),
+        share => format!(
+            "{} of the queries are answered by one node; the others ask all {}.",
+            percent(share),
+            requirements.nodes
+        ),
+    });
+    reasons.retain(|reason| !reason.is_empty());
+    // Compare the deciding metric with the runner-up's.
+    let next =
+        ranking.iter().skip(1).map(|at| &candidates[*at]).find(|it| is_sound(it, requirements));
+    if let Some(next) =
+        next.filter(|_| is_sound(best, requirements) && !requirements.queries.is_empty())
+    {
+        reasons.push(format!(
+            "The busiest node answers {} of the queries; by {} it would be {}.",
+            percent(best.peak_query_share),
+            candidate_name(next, names),
+            percent(next.peak_query_share)
+        ));
+    }
+    let values = match best.is_unique {
+        true => String::from("Each value is there once."),
+        false => {
+            let (value, share) = (&best.top.0, percent(best.top.1));
+            format!("The most frequent value, “{value}”, has {share} of the rows.")
+        }
+    };
+    reasons.push(format!(
+        "On {} nodes, max/mean load is {:.2}. {values}",
+        requirements.nodes, best.imbalance,
+    ));
+    if requirements.target_nodes != requirements.nodes {
+        let (from, to, moved) =
+            (requirements.nodes, requirements.target_nodes, percent(best.moved));
+        // A hot value moves as a whole and can dominate the moved share.
+        let among = match best.top_moves && best.top.1 > best.moved / 2.0 {
+            true => format!(", those of “{}” among them", best.top.0),
+            false => String::new(),
+        };
+        reasons.push(format!("From {from} to {to} nodes, {moved} of the rows move{among}."));
+    }
+    reasons
+}
+
+fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<String> {
+    let mut steps = Vec::new();
+    if let Some(isolation) = &best.isolation {
+        // A secondary column needs high cardinality to split a hot value.
+        let second = candidates
+            .iter()
+            .filter(|it| {
+                it.key.columns.len() == 1
+                    && !it.key.by_range
+                    && !best.key.columns.contains(&it.key.columns[0])
+            })
+            .max_by(|one, two| {
+                one.single_node_share
+                    .total_cmp(&two.single_node_share)
+                    .then(one.distinct.cmp(&two.distinct))
+            });
+        for it in &isolation.hot_values {
+            let (value, share, nodes) = (&it.value, percent(it.share), it.nodes);
+            steps.push(match second {
+                _ if nodes == 1 => {
+                    format!("“{value}” has {share} of the rows: give it a node of its own.")
+                }
+                Some(second) => format!(
+                    "“{value}” has {share} of the rows, more than one node should hold: split it by {} over {nodes} nodes of its own.",
+                    candidate_name(second, names)
+                ),
+                None => format!(
+                    "“{value}” has {share} of the rows, more than one node should hold: split it over {nodes} nodes of its own."
+                ),
+            });
+        }
+        steps.push(format!(
+            "Max/mean load is then {:.2} instead of {:.2}.",
+            isolation.imbalance, best.imbalance
+        ));
+    }
+    if best.key.by_range {
+        steps.push(String::from("A query for a range counts as asking one node: keep them shorter than what a node holds."));
+    }
+    if best.is_monotonic && !best.key.by_range {
+        steps.push(format!(
+            "Hash {}. It grows from row to row: by range, every new row would go to the last node.",
+            candidate_name(best, names)
+        ));
+    }
+    steps
+}
+
+fn caveats(
+    candidates: &[Candidate],
+    ranking: &[usize],
+    names: &[String],
+    requirements: &ShardingRequirements,
+) -> Vec<String> {
+    let mut caveats = Vec::new();
+    let best = &candidates[ranking[0]];
+    if best.key.by_range {
+        // The sample may not be in insertion order.
+        let why = if best.is_monotonic {
+            "as the column grows from row to row"
+        } else {
+            "if the column grows as times do"
+        };
+        caveats.push(format!(
+            "Every new row goes to the last node, {why}. If one node cannot take all writes, hash a column instead."
+        ));
+    }
+    // Only queries routable by exactly one of two keys distinguish them.
+    let exclusive_share = |one: &Candidate, other: &Candidate| -> f64 {
+        let favors = |query: &&super::QueryPattern| {
+            query.is_routable(&one.key) && !query.is_routable(&other.key)
+        };
+        requirements.queries.iter().filter(favors).map(|query| query.share).sum()
+    };
+    let others = ranking[1..].iter().map(|at| &candidates[*at]);
+    let rival = others
+        .filter(|it| is_sound(it, requirements))
+        .find(|other| exclusive_share(other, best) > 0.0);
+    if let Some(rival) = rival {
+        let (for_rival, for_best) = (exclusive_share(rival, best), exclusive_share(best, rival));
+        // Fraction of routed queries that bypass the fullest node.
+        let spared = |it: &Candidate| 1.0 - it.imbalance / f64::from(requirements.nodes.max(1));
+        let break_even = (for_rival + for_best) * spared(best) / (spared(best) + spared(rival));
+        let (rival, best) = (candidate_name(rival, names), candidate_name(best, names));
+        caveats.push(if for_rival + TIE_TOLERANCE > break_even {
+            format!("{rival} is as good: as many queries give it. Say how the table is asked.")
+        } else {
+            format!(
+                "{rival} would be better if queries that give it and not {best} were more than {} of all; now they are {}.",
+                percent(break_even),
+                percent(for_rival)
+            )
+        });
+    }
+    if let Some(headroom) =
+        best.headroom.filter(|headroom| *headroom > 1.0 && *headroom < MAX_REPORTED_HEADROOM)
+    {
+        caveats.push(format!(
+            "If “{}” had {headroom:.1} times its rows, its node would hold {MAX_IMBALANCE} times the mean: then give it one of its own.",
+            best.top.0,
+        ));
+    }
+    caveats
+}

@@ -1,0 +1,226 @@
+//! Shard key advisor: samples a table, measures each candidate key against a query mix, and ranks
+//! them.
+//!
+//! Rows are placed by jump hash, the most even hashing strategy, using the same hash as `place
+//! jump` so that the lab reproduces the metrics. Columns with range queries are also tried with
+//! equal-sized ranges.
+
+mod advice;
+pub mod example;
+mod hot_values;
+mod query;
+mod sample;
+pub mod synthetic;
+
+pub use advice::{Advice, MAX_IMBALANCE, advise, candidate_name, describe_flaw};
+pub use hot_values::{HotValue, HotValueIsolation};
+pub use query::{QueryPattern, guess_queries, parse_queries};
+pub use sample::{MAX_COLUMNS, MAX_SAMPLE_ROWS, TableSample};
+
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::HashedKey;
+use super::jump::jump;
+
+pub const MAX_NODES: u32 = 1_000;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShardKey {
+    /// A column, or a pair of them.
+    pub columns: Vec<usize>,
+    /// Range partitioning instead of hashing.
+    pub by_range: bool,
+}
+
+impl ShardKey {
+    #[must_use]
+    pub fn hashed(columns: &[usize]) -> Self {
+        Self { columns: columns.to_vec(), by_range: false }
+    }
+
+    #[must_use]
+    pub fn ranges(column: usize) -> Self {
+        Self { columns: vec![column], by_range: true }
+    }
+}
+
+/// A shard key and its metrics on the sample.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Candidate {
+    pub key: ShardKey,
+    pub distinct: usize,
+    pub is_unique: bool,
+    /// The most frequent value and its share of rows.
+    pub top: (String, f64),
+    /// Max/mean rows per node.
+    pub imbalance: f64,
+    pub isolation: Option<HotValueIsolation>,
+    /// Factor by which the top value can grow before its node exceeds `MAX_IMBALANCE`; `None` if
+    /// unlimited.
+    pub headroom: Option<f64>,
+    /// Share of rows that move when resizing to `target_nodes`.
+    pub moved: f64,
+    /// Size of the sampled rows that move.
+    pub moved_bytes: u64,
+    pub top_moves: bool,
+    pub mean_fan_out: f64,
+    pub single_node_share: f64,
+    /// Share of queries served by the fullest node, assuming values are queried in proportion to
+    /// their rows. Combines locality and balance.
+    pub peak_query_share: f64,
+    pub is_monotonic: bool,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ShardingRequirements {
+    pub nodes: u32,
+    /// Node count after resizing.
+    pub target_nodes: u32,
+    pub queries: Vec<QueryPattern>,
+    /// Whether `queries` was guessed from column names.
+    pub guessed: bool,
+}
+
+/// Lists each column, each range-queried column, and each pair that a query fully specifies (or all
+/// pairs, up to 120).
+#[must_use]
+pub fn candidates(columns: usize, queries: &[QueryPattern], every_pair: bool) -> Vec<ShardKey> {
+    let columns = columns.min(MAX_COLUMNS);
+    let mut all: Vec<ShardKey> = (0..columns).map(|column| ShardKey::hashed(&[column])).collect();
+    let is_ranged =
+        |column: &usize| queries.iter().any(|query| query.range_columns.contains(column));
+    all.extend((0..columns).filter(is_ranged).map(ShardKey::ranges));
+    for one in 0..columns {
+        all.extend((one + 1..columns).map(|other| ShardKey::hashed(&[one, other])));
+    }
+    all.retain(|key| every_pair || is_eligible(key, queries));
+    all
+}
+
+/// A pair that no query fully specifies is never recommended: every query would scatter.
+fn is_eligible(key: &ShardKey, queries: &[QueryPattern]) -> bool {
+    key.columns.len() == 1 || queries.iter().any(|query| query.is_routable(key))
+}
+
+/// Returns the equal-sized range containing `rank`, and whether that row moves on resize. Growing
+/// takes the tail of every range; shrinking removes the last nodes.
+fn locate_in_ranges(rank: usize, total: usize, nodes: u32, target_nodes: u32) -> (u32, bool) {
+    let position = rank as f64 / total as f64 * f64::from(nodes);
+    let node = position as u32;
+    (
+        node,
+        node >= target_nodes
+            || position - f64::from(node) >= f64::from(nodes) / f64::from(target_nodes),
+    )
+}
+
+/// Returns `None` for an empty sample.
+#[must_use]
+pub fn measure(
+    sample: &TableSample,
+    key: &ShardKey,
+    requirements: &ShardingRequirements,
+) -> Option<Candidate> {
+    let columns = &key.columns[..];
+    let (nodes, target_nodes) =
+        (requirements.nodes.clamp(1, MAX_NODES), requirements.target_nodes.clamp(1, MAX_NODES));
+    let mut text = Vec::new();
+    let mut hash = |cells: &mut dyn Iterator<Item = &[u8]>| {
+        text.clear();
+        for (at, cell) in cells.enumerate() {
+            if at > 0 {
+                // Keeps `ab, c` apart from `a, bc`.
+                text.extend_from_slice(&(text.len() as u64).to_le_bytes());
+            }
+            text.extend_from_slice(cell);
+        }
+        HashedKey::new(&text).position
+    };
+    let mut rows: Vec<(u64, u32)> = match key.by_range {
+        true => sample.ranks(*columns.first()?),
+        false => {
+            (0..).zip(sample.cells(columns)).map(|(at, mut row)| (hash(&mut row), at)).collect()
+        }
+    };
+    rows.sort();
+    let total = rows.len() as f64;
+    let mut loads = vec![0_u32; nodes as usize];
+    let (mut distinct, mut moved, mut moved_bytes) = (0, 0, 0);
+    let mut top: &[(u64, u32)] = &[];
+    let locate = |group: &[(u64, u32)]| match key.by_range {
+        true => {
+            locate_in_ranges(group[0].0 as usize + group.len() / 2, rows.len(), nodes, target_nodes)
+        }
+        false => {
+            (jump(group[0].0, nodes), jump(group[0].0, nodes) != jump(group[0].0, target_nodes))
+        }
+    };
+    for group in rows.chunk_by(|one, next| one.0 == next.0) {
+        let (node, moves) = locate(group);
+        loads[node as usize] += group.len() as u32;
+        distinct += 1;
+        if moves {
+            moved += group.len();
+            moved_bytes += group.iter().map(|row| sample.row_bytes(row.1)).sum::<u64>();
+        }
+        if group.len() > top.len() {
+            top = group;
+        }
+    }
+    let first = top.first()?;
+    let format_value = |at: u32| {
+        let cells = sample.cells(columns).nth(at as usize).into_iter().flatten();
+        cells.map(format_cell).collect::<Vec<_>>().join(" + ")
+    };
+    let mean = total / f64::from(nodes);
+    let fullest = f64::from(loads.iter().copied().max().unwrap_or_default());
+    let node_load = f64::from(loads[locate(top).0 as usize]);
+    let single_node_share =
+        requirements.queries.iter().filter(|it| it.is_routable(key)).map(|it| it.share).sum();
+    let imbalance = fullest / mean;
+    Some(Candidate {
+        key: key.clone(),
+        distinct,
+        is_unique: distinct == rows.len(),
+        top: (format_value(first.1), top.len() as f64 / total),
+        imbalance,
+        isolation: (!key.by_range)
+            .then(|| hot_values::isolate_hot_values(&rows, nodes, imbalance, format_value))
+            .flatten(),
+        headroom: growth_headroom(node_load, total, top.len() as f64, nodes),
+        moved: moved as f64 / total,
+        moved_bytes,
+        top_moves: locate(top).1,
+        mean_fan_out: requirements
+            .queries
+            .iter()
+            .map(|query| query.share * query.fan_out(key, nodes))
+            .sum(),
+        single_node_share,
+        peak_query_share: 1.0 - single_node_share * (1.0 - fullest / total),
+        is_monotonic: columns.len() == 1 && sample.is_monotonic(columns[0]),
+    })
+}
+
+/// Solves `(node_load + extra) / (total + extra) = MAX_IMBALANCE / nodes` for the value's growth
+/// factor.
+fn growth_headroom(node_load: f64, total: f64, rows: f64, nodes: u32) -> Option<f64> {
+    let share = MAX_IMBALANCE / f64::from(nodes);
+    let extra = (share * total - node_load) / (1.0 - share);
+    (share < 1.0).then_some(1.0 + extra.max(0.0) / rows)
+}
+
+fn format_cell(cell: &[u8]) -> String {
+    const MAX_CHARS: usize = 24;
+    let text = String::from_utf8_lossy(cell);
+    match text.char_indices().nth(MAX_CHARS) {
+        _ if text.is_empty() => String::from("(empty)"),
+        Some((end, _)) => alloc::format!("{}…", &text[..end]),
+        None => text.into_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,181 @@
+//! The query mix: which columns each query filters on, and how often it runs.
+
+use super::ShardKey;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct QueryPattern {
+    pub equality_columns: Vec<usize>,
+    pub range_columns: Vec<usize>,
+    /// Fraction of all queries.
+    pub share: f64,
+}
+
+impl QueryPattern {
+    /// Whether the query constrains every key column and so reaches one node. Ranges are assumed to
+    /// fit in one range partition.
+    #[must_use]
+    pub fn is_routable(&self, key: &ShardKey) -> bool {
+        let constrains = |column| {
+            self.equality_columns.contains(column)
+                || key.by_range && self.range_columns.contains(column)
+        };
+        key.columns.iter().all(constrains)
+    }
+
+    #[must_use]
+    pub fn fan_out(&self, key: &ShardKey, nodes: u32) -> f64 {
+        if self.is_routable(key) { 1.0 } else { f64::from(nodes) }
+    }
+}
+
+/// Parses a mix such as `tenant 70%, tenant + order 20%, created range 10%`. Shares default to
+/// equal. If percentages total less than 100, the remaining queries scatter to all nodes.
+///
+/// # Errors
+/// Fails on an unknown column or invalid share.
+pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, String> {
+    let mut queries = Vec::new();
+    let mut percentages = true;
+    for part in text.split([',', '\n']).map(str::trim).filter(|part| !part.is_empty()) {
+        let (mut terms, mut share) = (part, 1.0);
+        percentages &= part.ends_with('%');
+        // A trailing number is the share, with or without `%`.
+        let bare = part.rsplit_once(char::is_whitespace).is_some_and(|(_, last)| {
+            last.parse::<f64>().is_ok() && !names.iter().any(|name| name.eq_ignore_ascii_case(part))
+        });
+        if let Some(whole) = part.strip_suffix('%').or(bare.then_some(part)) {
+            let at = whole.rfind(char::is_whitespace).unwrap_or(0);
+            let (before, number) = whole.split_at(at);
+            share = number.trim().parse().unwrap_or(f64::NAN);
+            terms = before.trim();
+            if !(share > 0.0 && share <= 100.0) {
+                let number = number.trim();
+                return Err(format!(
+                    "“{number}%” is no share: write a number up to 100, such as “70%”."
+                ));
+            }
+        }
+        let (mut equality_columns, mut ranges) = (Vec::new(), Vec::new());
+        for term in terms.split('+').map(str::trim) {
+            let (name, ranged) =
+                term.strip_suffix(" range").map_or((term, false), |name| (name.trim(), true));
+            let same = |one: &String| one.eq_ignore_ascii_case(name);
+            let Some(column) = names.iter().position(same) else {
+                let all = names.join(", ");
+                return Err(format!(
+                    "The table has no column “{name}”. It has: {all}. Write a share as a number, such as “{} 80%”, and join columns by “+”.",
+                    names.first().map_or("id", String::as_str)
+                ));
+            };
+            if ranged { &mut ranges } else { &mut equality_columns }.push(column);
+        }
+        queries.push(QueryPattern { equality_columns, range_columns: ranges, share });
+    }
+    let mut all: f64 = queries.iter().map(|query| query.share).sum();
+    // Tolerate rounding, as in three times 33%.
+    if percentages && !queries.is_empty() && all < 99.0 {
+        queries.push(QueryPattern {
+            equality_columns: Vec::new(),
+            range_columns: Vec::new(),
+            share: 100.0 - all,
+        });
+        all = 100.0;
+    }
+    for query in &mut queries {
+        query.share /= all;
+    }
+    Ok(queries)
+}
+
+/// Default mix: equally frequent lookups by each identifier-like column.
+#[must_use]
+pub fn guess_queries(names: &[String]) -> String {
+    let named = |name: &&String| {
+        let name = name.to_lowercase();
+        ["id", "key", "tenant", "user", "customer", "account"].iter().any(|end| name.ends_with(end))
+    };
+    let mut likely: Vec<&str> = names.iter().filter(named).map(String::as_str).collect();
+    if likely.is_empty() {
+        likely = names.first().map_or_else(Vec::new, |first| vec![first.as_str()]);
+    }
+    likely.truncate(4);
+    likely.join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names() -> Vec<String> {
+        ["order id", "tenant", "created"].map(String::from).to_vec()
+    }
+
+    #[test]
+    fn queries_are_read_with_their_shares() {
+        let found = parse_queries("tenant 60%, Tenant + order id 20%\ncreated range 20%", &names());
+        let wanted = [(vec![1], vec![], 0.6), (vec![1, 0], vec![], 0.2), (vec![], vec![2], 0.2)];
+        assert_eq!(
+            found,
+            Ok(wanted
+                .map(|(equality_columns, ranged, share)| QueryPattern {
+                    equality_columns,
+                    range_columns: ranged,
+                    share
+                })
+                .to_vec())
+        );
+        let even = parse_queries("tenant, created", &names()).expect("they are queries");
+        assert!(even.iter().all(|query| query.share == 0.5));
+        assert_eq!(
+            parse_queries("tenant 60, created 20", &names()),
+            parse_queries("tenant 75%, created 25%", &names())
+        );
+        assert_eq!(parse_queries(" , ", &names()), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn remaining_percentage_scatters() {
+        let read = |text| parse_queries(text, &names());
+        let rest =
+            QueryPattern { equality_columns: Vec::new(), range_columns: Vec::new(), share: 0.2 };
+        assert_eq!(read("tenant 80%").map(|mut all| all.pop()), Ok(Some(rest)));
+        assert_eq!(read("tenant 33%, order id 33%, created 33%").map(|all| all.len()), Ok(3));
+    }
+
+    #[test]
+    fn invalid_queries_are_rejected() {
+        let error = |text| parse_queries(text, &names()).expect_err("it is none");
+        assert!(error("region 5%").contains("no column “region”"));
+        for share in ["tenant 0%", "tenant x%", "tenant NaN%", "tenant 700%", "%"] {
+            assert!(error(share).contains("no share"), "{share}");
+        }
+    }
+
+    #[test]
+    fn routing_needs_all_key_columns() {
+        let query =
+            QueryPattern { equality_columns: vec![1, 0], range_columns: vec![2], share: 1.0 };
+        let is_routable = |columns: &[usize]| query.is_routable(&ShardKey::hashed(columns));
+        assert!(is_routable(&[0]) && is_routable(&[0, 1]) && !is_routable(&[2]));
+        assert_eq!(
+            [&[1][..], &[1, 2]].map(|it| query.fan_out(&ShardKey::hashed(it), 8)),
+            [1.0, 8.0]
+        );
+        assert!(
+            query.is_routable(&ShardKey::ranges(2))
+                && query.is_routable(&ShardKey::ranges(1))
+                && !query.is_routable(&ShardKey::ranges(3))
+        );
+    }
+
+    #[test]
+    fn guess_prefers_identifier_columns() {
+        assert_eq!(guess_queries(&names()), "order id, tenant");
+        assert_eq!(guess_queries(&["colour".into()]), "colour");
+        assert_eq!(guess_queries(&[]), "");
+    }
+}

@@ -1,0 +1,232 @@
+//! Generates rows from a CSV header or `CREATE TABLE`, guessing each column's distribution from its
+//! name and type.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::MAX_COLUMNS;
+use shardlab_base::Rng;
+use shardlab_base::text::csv::push_row;
+
+const ROWS: u64 = 20_000;
+const TENANTS: u64 = 400;
+const HIGH_CARDINALITY: u64 = 6_000;
+const LOW_CARDINALITY: u64 = 6;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SyntheticTable {
+    pub csv: Vec<u8>,
+    /// The guessed distributions, as a sentence for the user.
+    pub assumptions: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ColumnKind {
+    Unique,
+    Time,
+    LowCardinality,
+    Tenant,
+    HighCardinality,
+}
+
+/// A column and its type, in lower case.
+struct Column {
+    name: String,
+    sql_type: String,
+}
+
+/// Generates a table with the columns in `text`.
+///
+/// # Errors
+/// Fails with fewer than two columns.
+pub fn table(text: &str) -> Result<SyntheticTable, String> {
+    let (columns, primary) = parse_columns(text);
+    let [first, _, ..] = &columns[..] else {
+        return Err(String::from(
+            "Write two columns or more, such as “id, tenant_id, created_at”, or a CREATE TABLE.",
+        ));
+    };
+    let unique = match &primary[..] {
+        [one] => Some(one.clone()),
+        // No column of a composite key is unique by itself.
+        [_, ..] => None,
+        [] if first.name.to_lowercase().ends_with("id") => Some(first.name.clone()),
+        [] => columns.iter().map(|it| &it.name).find(|it| it.eq_ignore_ascii_case("id")).cloned(),
+    };
+    let kinds: Vec<ColumnKind> = columns
+        .iter()
+        .map(|column| match &unique {
+            Some(name) if name.eq_ignore_ascii_case(&column.name) => ColumnKind::Unique,
+            _ => infer_kind(column),
+        })
+        .collect();
+    let (mut rng, mut csv, mut time) = (Rng::derive(0, 2), Vec::new(), 1_767_225_600);
+    push_row(&mut csv, columns.iter().map(|column| column.name.as_str()));
+    for row in 1..=ROWS {
+        time += 1 + rng.below(120);
+        let cells = kinds.iter().map(|kind| match kind {
+            ColumnKind::Unique => format!("{row}"),
+            ColumnKind::Time => format!("{time}"),
+            ColumnKind::LowCardinality => format!("v{}", rng.below(LOW_CARDINALITY)),
+            // The minimum of several draws skews tenant sizes.
+            ColumnKind::Tenant => {
+                let drawn = (0..2 + row % 4).map(|_| rng.below(TENANTS)).min();
+                format!("t{}", drawn.unwrap_or_default())
+            }
+            ColumnKind::HighCardinality => format!("{}", rng.below(HIGH_CARDINALITY)),
+        });
+        push_row(&mut csv, cells.collect::<Vec<_>>());
+    }
+    let assumptions: Vec<String> = columns
+        .iter()
+        .zip(&kinds)
+        .map(|(Column { name, .. }, kind)| match kind {
+            ColumnKind::Unique => format!("{name} is unique"),
+            ColumnKind::Time => format!("{name} grows"),
+            ColumnKind::LowCardinality => format!("{name} has {LOW_CARDINALITY} values"),
+            ColumnKind::Tenant => {
+                format!("{name} has {TENANTS}, none with more than 2 % of the rows")
+            }
+            ColumnKind::HighCardinality => format!("{name} has about {HIGH_CARDINALITY}"),
+        })
+        .collect();
+    Ok(SyntheticTable { csv, assumptions: format!("Assumed: {}.", assumptions.join("; ")) })
+}
+
+fn infer_kind(column: &Column) -> ColumnKind {
+    let name = column.name.to_lowercase();
+    let named = |words: &[&str]| words.iter().any(|word| name.contains(word));
+    let typed = |words: &[&str]| words.iter().any(|word| column.sql_type.contains(word));
+    let tenants = ["tenant", "org", "shop", "store", "account", "company", "merchant", "workspace"];
+    let few = ["status", "type", "kind", "state", "country", "region", "currency", "lang", "is_"];
+    if typed(&["date", "time"]) || named(&["time", "date", "created"]) || name.ends_with("_at") {
+        ColumnKind::Time
+    } else if typed(&["bool", "enum"]) || named(&few) {
+        ColumnKind::LowCardinality
+    } else if named(&tenants) {
+        ColumnKind::Tenant
+    } else {
+        ColumnKind::HighCardinality
+    }
+}
+
+/// The columns, and those of the primary key.
+fn parse_columns(text: &str) -> (Vec<Column>, Vec<String>) {
+    let plain: Vec<&str> =
+        text.lines().map(|line| line.split_once("--").map_or(line, |(line, _)| line)).collect();
+    let text = plain.join("\n");
+    let is_sql = text.to_lowercase().contains("create ") && text.contains('(');
+    let (mut columns, mut primary): (Vec<Column>, Vec<String>) = (Vec::new(), Vec::new());
+    let body = if is_sql { parenthesized(&text) } else { &text };
+    for part in split_top_level(body, if is_sql { &[','] } else { &[',', ';', '\t', '\n'] }) {
+        let part = part.trim();
+        let (name, rest) = match part.split_once(char::is_whitespace) {
+            Some((name, rest)) if is_sql => (name, rest.to_lowercase()),
+            _ => (part, String::new()),
+        };
+        let constraint_keywords =
+            ["primary", "constraint", "unique", "foreign", "check", "key", "index", "exclude"];
+        if is_sql
+            && constraint_keywords.iter().any(|it| name.eq_ignore_ascii_case(it))
+            && part.contains('(')
+        {
+            if part.to_lowercase().contains("primary key") {
+                primary = parenthesized(part).split(',').map(unquote).collect();
+            }
+            continue;
+        }
+        let name = unquote(name);
+        let is_duplicate = columns.iter().any(|it| it.name.eq_ignore_ascii_case(&name));
+        if name.is_empty() || is_duplicate || columns.len() == MAX_COLUMNS {
+            continue;
+        }
+        if rest.contains("primary key") {
+            primary.push(name.clone());
+        }
+        columns.push(Column { name, sql_type: rest });
+    }
+    (columns, primary)
+}
+
+fn unquote(name: &str) -> String {
+    String::from(name.trim_matches(|it: char| it.is_whitespace() || "\"`'[]".contains(it)))
+}
+
+/// The contents of the first balanced pair of parentheses.
+fn parenthesized(text: &str) -> &str {
+    let Some((_, text)) = text.split_once('(') else { return text };
+    let mut depth = 1;
+    let end = text.find(|it| {
+        depth += i32::from(it == '(') - i32::from(it == ')');
+        depth == 0
+    });
+    &text[..end.unwrap_or(text.len())]
+}
+
+fn split_top_level<'t>(text: &'t str, separators: &'t [char]) -> impl Iterator<Item = &'t str> {
+    let mut depth = 0;
+    text.split(move |it| {
+        depth += i32::from(it == '(') - i32::from(it == ')');
+        depth == 0 && separators.contains(&it)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn named(text: &str) -> (Vec<String>, Vec<String>) {
+        let (columns, primary) = parse_columns(text);
+        (columns.into_iter().map(|it| it.name).collect(), primary)
+    }
+
+    #[test]
+    fn columns_are_read_from_a_header_or_a_statement() {
+        assert_eq!(named("id, \"tenant id\"\tcreated_at\n").0, ["id", "tenant id", "created_at"]);
+        let sql = "CREATE TABLE orders ( -- of all shops, or not\n  `order_id` bigint NOT NULL,\n  price numeric(10, 2),\n\
+            shop text,\n  PRIMARY KEY (`order_id`),\n  KEY by_shop (shop, price)\n) PARTITION BY HASH (x);";
+        let (columns, primary) = named(sql);
+        assert_eq!(columns, ["order_id", "price", "shop"]);
+        assert_eq!(primary, ["order_id"]);
+        assert_eq!(named("create table t (a int, key text PRIMARY KEY)").1, ["key"]);
+    }
+
+    #[test]
+    fn rows_match_reported_assumptions() {
+        let generated = table("id, tenant_id, status, created_at, note").expect("it has columns");
+        assert_eq!(
+            generated.assumptions,
+            "Assumed: id is unique; tenant_id has 400, none with more than 2 % of the rows; status has 6 values; \
+             created_at grows; note has about 6000."
+        );
+        let mut sample = super::super::TableSample::new(&generated.csv);
+        sample.read(&generated.csv, true);
+        let queries = super::super::parse_queries("tenant_id", &sample.names).expect("it is there");
+        let requirements = super::super::ShardingRequirements {
+            nodes: 8,
+            target_nodes: 9,
+            queries,
+            guessed: false,
+        };
+        let all: Vec<_> = (0..5)
+            .filter_map(|at| {
+                super::super::measure(
+                    &sample,
+                    &super::super::ShardKey::hashed(&[at]),
+                    &requirements,
+                )
+            })
+            .collect();
+        assert!(all[0].is_unique && all[3].is_monotonic && all[2].distinct == 6);
+        assert!(all[1].distinct.abs_diff(400) < 20 && all[1].top.1 < 0.02);
+        assert!(all[4].distinct > 5_000);
+    }
+
+    #[test]
+    fn a_single_column_leaves_no_choice() {
+        for text in ["", "id", "create table t (", "((", "a, A", "--x,y"] {
+            assert!(table(text).is_err(), "{text}");
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! Tests of the shard key advisor.
+
+use super::*;
+use alloc::format;
+use alloc::string::String;
+
+/// One tenant owns `hot` percent of the rows; `region` has three values.
+fn orders(rows: u64, hot: u64) -> TableSample {
+    let mut text = String::from("order,tenant,region\n");
+    for row in 0..rows {
+        let tenant = if row % 100 < hot { 0 } else { 1 + row % 997 };
+        text.push_str(&format!("{row},t{tenant},r{}\n", row % 3));
+    }
+    let mut sample = TableSample::new(text.as_bytes());
+    sample.read(text.as_bytes(), true);
+    sample
+}
+
+fn requirements(sample: &TableSample, queries: &str) -> ShardingRequirements {
+    let queries = super::parse_queries(queries, &sample.names).expect("they are queries");
+    ShardingRequirements { nodes: 8, target_nodes: 9, queries, guessed: false }
+}
+
+fn measured(sample: &TableSample, requirements: &ShardingRequirements) -> Vec<Candidate> {
+    let all = candidates(sample.names.len(), &requirements.queries, false);
+    all.iter().filter_map(|columns| measure(sample, columns, requirements)).collect()
+}
+
+#[test]
+fn metrics_match_rows() {
+    let sample = orders(50_000, 4);
+    let requirements = requirements(&sample, "tenant 70%, order 30%");
+    let all = measured(&sample, &requirements);
+    // No query gives two columns, so no pair is a key.
+    assert_eq!(all.len(), 3);
+    let [order, tenant, region] = [&all[0], &all[1], &all[2]];
+    assert_eq!((order.distinct, tenant.distinct, region.distinct), (50_000, 998, 3));
+    assert!(order.is_monotonic && !tenant.is_monotonic && !region.is_monotonic);
+    assert!(order.is_unique && !tenant.is_unique && !region.is_unique);
+    assert_eq!(tenant.top.0, "t0");
+    assert!((tenant.top.1 - 0.04).abs() < 1e-9, "{:?}", tenant.top);
+    assert!((tenant.mean_fan_out - (0.7 + 0.3 * 8.0)).abs() < 1e-9);
+    assert!((region.mean_fan_out - 8.0).abs() < 1e-9 && region.single_node_share == 0.0);
+    // A ninth moves, and region's three values may move whole or not at all.
+    assert!((order.moved - 1.0 / 9.0).abs() < 0.01, "{}", order.moved);
+    assert!(order.imbalance < 1.05 && region.imbalance > 2.0);
+}
+
+#[test]
+fn range_queries_add_range_candidates() {
+    let sample = orders(8_000, 25);
+    let requirements = requirements(&sample, "order range 70%, tenant range 30%");
+    let all = measured(&sample, &requirements);
+    let [order, tenant] = [&all[3], &all[4]];
+    assert_eq!([&order.key, &tenant.key], [&ShardKey::ranges(0), &ShardKey::ranges(1)]);
+    assert!((order.imbalance - 1.0).abs() < 1e-9 && (order.moved - 1.0 / 9.0).abs() < 0.002);
+    assert!(
+        (order.mean_fan_out - (0.7 + 0.3 * 8.0)).abs() < 1e-9
+            && (all[0].mean_fan_out - 8.0).abs() < 1e-9
+    );
+    // No range cuts through a value.
+    assert!(tenant.imbalance >= 2.0 && tenant.distinct == all[1].distinct, "{tenant:?}");
+    let advice = advise(&all, &sample.names, &requirements).expect("there are rows");
+    assert_eq!(advice.headline, "Shard by ranges of order.");
+    assert!(advice.caveats[0].starts_with("Every new row goes to the last node"));
+    assert!(!advice.steps.concat().contains("Hash"), "{:?}", advice.steps);
+    let fewer = measure(
+        &sample,
+        &ShardKey::ranges(0),
+        &ShardingRequirements { target_nodes: 6, ..requirements },
+    )
+    .expect("there are rows");
+    assert!((fewer.moved - 0.25).abs() < 1e-9);
+    // 9 comes before 10.
+    let mut ranks = sample.ranks(0);
+    ranks.retain(|(rank, at)| *rank != u64::from(*at));
+    assert_eq!(ranks, []);
+}
+
+#[test]
+fn extra_pairs_do_not_change_advice() {
+    let sample = orders(3_000, 33);
+    for mix in ["tenant 70%, order 30%", "region", "tenant + region"] {
+        let requirements = requirements(&sample, mix);
+        let keys = candidates(sample.names.len(), &requirements.queries, true);
+        assert_eq!(keys[3..], [[0, 1], [0, 2], [1, 2]].map(|pair| ShardKey::hashed(&pair)));
+        let all: Vec<_> =
+            keys.iter().filter_map(|key| measure(&sample, key, &requirements)).collect();
+        assert_eq!(all[3].distinct, 3_000);
+        let [of_all, of_few] = [&all, &measured(&sample, &requirements)].map(|candidates| {
+            let advice = advise(candidates, &sample.names, &requirements).expect("there are rows");
+            (advice.headline, advice.reasons, advice.steps, advice.caveats)
+        });
+        assert_eq!(of_all, of_few, "{mix}");
+    }
+}
+
+#[test]
+fn unique_column_reports_no_top_value() {
+    let sample = orders(3_000, 10);
+    let requirements = requirements(&sample, "order");
+    let advice = advise(&measured(&sample, &requirements), &sample.names, &requirements)
+        .expect("there are rows");
+    let reasons = advice.reasons.concat();
+    assert!(
+        reasons.contains("Each value is there once.") && !reasons.contains("frequent"),
+        "{reasons}"
+    );
+}
+
+#[test]
+fn imbalance_matches_direct_count() {
+    let sample = orders(3_000, 10);
+    let requirements = requirements(&sample, "tenant");
+    let tenant = measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("there are rows");
+    let mut loads = [0_u32; 8];
+    for row in 0..3_000_u64 {
+        let value = if row % 100 < 10 { 0 } else { 1 + row % 997 };
+        loads[jump(HashedKey::new(format!("t{value}").as_bytes()).position, 8) as usize] += 1;
+    }
+    let fullest = loads.iter().max().copied().unwrap_or_default();
+    assert!((tenant.imbalance - f64::from(fullest) / 375.0).abs() < 1e-9);
+}
+
+#[test]
+fn prefers_most_queried_balanced_key() {
+    let sample = orders(50_000, 4);
+    let chosen = |mix: &str, sample: &TableSample| {
+        let requirements = requirements(sample, mix);
+        let all = measured(sample, &requirements);
+        let advice = advise(&all, &sample.names, &requirements).expect("there are candidates");
+        (advice::candidate_name(&all[advice.ranking[0]], &sample.names), advice)
+    };
+    let (key, advice) = chosen("tenant 70%, order 30%", &sample);
+    assert_eq!((key.as_str(), advice.is_sound), ("tenant", true));
+    assert!(advice.reasons[0].starts_with("70 % of the queries"), "{:?}", advice.reasons);
+    assert!(advice.caveats[0].starts_with("order would be better"), "{:?}", advice.caveats);
+    assert!(advice.caveats[0].contains("more than 49 % of all; now they are 30 %"));
+    assert!(advice.reasons[1].starts_with("The busiest node answers"), "{:?}", advice.reasons);
+    assert_eq!(chosen("tenant 40%, order 60%", &sample).0, "order");
+    // A tenant with a third of all rows gets nodes of its own: each other query would ask every node.
+    let (key, hot) = chosen("tenant 90%, order 10%", &orders(50_000, 33));
+    assert_eq!(key, "tenant");
+    assert_eq!(hot.headline, "Shard by tenant, and give “t0” nodes of its own.");
+    let split = "“t0” has 33 % of the rows, more than one node should hold: split it by order over 3 nodes of its own.";
+    assert_eq!(hot.steps[0], split);
+    let (_, even) = chosen("tenant 50%, order 50%", &sample);
+    assert!(even.caveats[0].contains("is as good"), "{:?}", even.caveats);
+    let (_, region) = chosen("region", &orders(50_000, 4));
+    assert!(!region.is_sound && region.ranking[0] != 2, "three values are no key for eight nodes");
+    assert!(region.reasons[0].contains("no query gives it"), "{:?}", region.reasons);
+    assert!(region.headline.starts_with("No column is a good key."), "{}", region.headline);
+    assert_eq!(chosen("tenant 90%, order 10%", &orders(50_000, 15)).0, "tenant");
+}
+
+#[test]
+fn isolating_hot_value_restores_balance() {
+    let sample = orders(50_000, 25);
+    let requirements = requirements(&sample, "tenant 80%, order 20%");
+    let tenant = measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("there are rows");
+    let isolation =
+        tenant.isolation.expect("a quarter of all rows is more than one node of eight has");
+    assert_eq!((isolation.hot_values.len(), isolation.hot_values[0].nodes), (1, 2));
+    assert!(
+        tenant.imbalance > MAX_IMBALANCE && isolation.imbalance < 1.3,
+        "{} {}",
+        tenant.imbalance,
+        isolation.imbalance
+    );
+    // The fullest node serves its share of routed queries plus all scattered ones.
+    assert!((tenant.peak_query_share - (0.8 * tenant.imbalance / 8.0 + 0.2)).abs() < 1e-9);
+    // Isolation needs a hot value and more than one node.
+    assert_eq!(
+        measure(&sample, &ShardKey::hashed(&[0]), &requirements).expect("there are rows").isolation,
+        None
+    );
+    let requirements = ShardingRequirements { nodes: 1, ..requirements };
+    assert_eq!(
+        measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("there are rows").isolation,
+        None
+    );
+}
+
+#[test]
+fn headline_flags_guessed_queries() {
+    let sample = orders(3_000, 4);
+    let requirements =
+        ShardingRequirements { guessed: true, ..requirements(&sample, "tenant 90%, order 10%") };
+    let advice = advise(&measured(&sample, &requirements), &sample.names, &requirements)
+        .expect("there are rows");
+    assert_eq!(advice.headline, "If the queries are as guessed: shard by tenant.");
+}
+
+#[test]
+fn headroom_predicts_imbalance() {
+    let sample = orders(50_000, 4);
+    let requirements = requirements(&sample, "tenant");
+    let headroom = |sample: &TableSample| {
+        measure(sample, &ShardKey::hashed(&[1]), &requirements)
+            .and_then(|tenant| tenant.headroom)
+            .expect("it has a limit")
+    };
+    let times = headroom(&sample);
+    assert!(times > 1.0);
+    // Growing by the headroom puts the node exactly at the limit.
+    let mut text = String::from("order,tenant,region\n");
+    let more = ((times - 1.0) * 2_000.0) as u64;
+    for row in 0..50_000 + more {
+        let tenant = if row >= 50_000 || row % 100 < 4 { 0 } else { 1 + row % 997 };
+        text.push_str(&format!("{row},t{tenant},r\n"));
+    }
+    let mut grown = TableSample::new(text.as_bytes());
+    grown.read(text.as_bytes(), true);
+    assert!((headroom(&grown) - 1.0).abs() < 0.01, "{}", headroom(&grown));
+}
+
+#[test]
+fn the_example_has_an_answer() {
+    let table = example::table();
+    let mut sample = TableSample::new(table.as_bytes());
+    sample.read(table.as_bytes(), true);
+    let requirements = requirements(&sample, example::QUERIES);
+    let all = measured(&sample, &requirements);
+    let advice = advise(&all, &sample.names, &requirements).expect("there are candidates");
+    let best = &all[advice.ranking[0]];
+    assert_eq!((candidate_name(best, &sample.names).as_str(), advice.is_sound), ("shop_id", true));
+    assert!(best.top.1 < 0.05 && advice.caveats.len() >= 2, "{best:?} {advice:?}");
+}
+
+#[test]
+fn handles_degenerate_tables() {
+    for text in ["", "a\n", "a,b\n,\n", "\"", "1\n1\n1\n", "a\u{0}b,\u{feff}\n1,2\n"] {
+        let mut sample = TableSample::new(text.as_bytes());
+        sample.read(text.as_bytes(), true);
+        let requirements = ShardingRequirements {
+            nodes: 0,
+            target_nodes: u32::MAX,
+            queries: Vec::new(),
+            guessed: false,
+        };
+        let all = measured(&sample, &requirements);
+        let advice = advise(&all, &sample.names, &requirements);
+        assert_eq!(advice.is_some(), sample.total_rows > 0 && !all.is_empty(), "{text}");
+    }
+}

@@ -1,0 +1,179 @@
+//! Coordinator-side tracking of replica responses.
+
+use super::version::Siblings;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(u8)]
+pub enum QuorumStatus {
+    Pending = 0,
+    Reached = 1,
+    /// Too many replicas have failed.
+    Unreachable = 2,
+}
+
+/// Collects the responses to one request. Responses after the quorum still count for read repair.
+#[derive(Clone, Debug)]
+pub struct QuorumTracker<V> {
+    required: usize,
+    replicas: BTreeMap<NodeId, Response<V>>,
+}
+
+#[derive(Clone, Debug)]
+enum Response<V> {
+    Pending,
+    Value(Siblings<V>),
+    Failed,
+}
+
+impl<V: Clone> QuorumTracker<V> {
+    /// Waits for `required` of `replicas`.
+    #[must_use]
+    pub fn new(replicas: impl IntoIterator<Item = NodeId>, required: usize) -> Self {
+        let replicas = replicas.into_iter().map(|node| (node, Response::Pending)).collect();
+        Self { required, replicas }
+    }
+
+    /// Ignores duplicates and responses from nodes that were not contacted.
+    pub fn record_response(&mut self, node: NodeId, siblings: Siblings<V>) -> QuorumStatus {
+        self.record(node, Response::Value(siblings))
+    }
+
+    /// Records that a node rejected the request or is known to be down.
+    pub fn record_failure(&mut self, node: NodeId) -> QuorumStatus {
+        self.record(node, Response::Failed)
+    }
+
+    fn record(&mut self, node: NodeId, response: Response<V>) -> QuorumStatus {
+        if let Some(slot @ Response::Pending) = self.replicas.get_mut(&node) {
+            *slot = response;
+        }
+        self.status()
+    }
+
+    #[must_use]
+    pub fn status(&self) -> QuorumStatus {
+        let successes = self.responses().count();
+        let open =
+            self.replicas.values().filter(|response| matches!(response, Response::Pending)).count();
+        if successes >= self.required {
+            QuorumStatus::Reached
+        } else if successes + open < self.required {
+            QuorumStatus::Unreachable
+        } else {
+            QuorumStatus::Pending
+        }
+    }
+
+    /// Replicas that have not responded.
+    #[must_use]
+    pub fn pending(&self) -> Vec<NodeId> {
+        let pending =
+            self.replicas.iter().filter(|(_, response)| matches!(response, Response::Pending));
+        pending.map(|(node, _)| *node).collect()
+    }
+
+    /// The merge of all responses.
+    #[must_use]
+    pub fn merged(&self) -> Siblings<V> {
+        let mut all = Siblings::default();
+        for (_, siblings) in self.responses() {
+            all.merge(siblings);
+        }
+        all
+    }
+
+    /// Responders that need read repair with `merged()`.
+    #[must_use]
+    pub fn stale_replicas(&self) -> Vec<NodeId> {
+        let all = self.merged();
+        let is_stale = |siblings: &Siblings<V>| siblings.clone().merge(&all);
+        self.responses().filter(|(_, siblings)| is_stale(siblings)).map(|(node, _)| node).collect()
+    }
+
+    /// The successful responses.
+    pub fn responses(&self) -> impl Iterator<Item = (NodeId, &Siblings<V>)> {
+        self.replicas.iter().filter_map(|(node, response)| match response {
+            Response::Value(siblings) => Some((*node, siblings)),
+            Response::Pending | Response::Failed => None,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Actor, VersionVector};
+    use alloc::collections::{BTreeMap, BTreeSet};
+    use shardlab_base::Rng;
+
+    #[test]
+    fn ignores_duplicate_and_unsolicited_responses() {
+        let mut seen = [0; 3];
+        for seed in 0..2_000 {
+            let mut rng = Rng::derive(seed, 3);
+            let (nodes, required) = (rng.between(1, 5) as u32, rng.between(1, 6) as usize);
+            let mut tracker: QuorumTracker<u32> =
+                QuorumTracker::new((0..nodes).map(NodeId), required);
+            let mut model: BTreeMap<u32, bool> = BTreeMap::new();
+            for _ in 0..12 {
+                let (node, succeeds) = (rng.below(7) as u32, rng.bernoulli(600_000));
+                if node < nodes {
+                    model.entry(node).or_insert(succeeds);
+                }
+                let status = if succeeds {
+                    tracker.record_response(NodeId(node), Siblings::default())
+                } else {
+                    tracker.record_failure(NodeId(node))
+                };
+                let successes = model.values().filter(|succeeds| **succeeds).count();
+                let max_successes = nodes as usize - (model.len() - successes);
+                let expected = match () {
+                    () if successes >= required => QuorumStatus::Reached,
+                    () if max_successes < required => QuorumStatus::Unreachable,
+                    () => QuorumStatus::Pending,
+                };
+                assert_eq!(status, expected, "seed {seed}");
+                assert_eq!(tracker.pending().len(), nodes as usize - model.len());
+                seen[status as usize] += 1;
+            }
+        }
+        assert!(seen.iter().all(|count| *count > 100), "{seen:?}");
+    }
+
+    #[test]
+    fn read_repair_converges_stale_replicas() {
+        let mut repaired = 0;
+        for seed in 0..500 {
+            let mut rng = Rng::derive(seed, 4);
+            let mut replicas: Vec<Siblings<u32>> = alloc::vec![Siblings::default(); 3];
+            let mut known: Vec<BTreeSet<u32>> = alloc::vec![BTreeSet::new(); 3];
+            for write in 0..rng.below(5) as u32 {
+                let mut one = Siblings::default();
+                one.write(&VersionVector::default(), Actor(u64::from(write)), write);
+                for at in 0..3 {
+                    if rng.bernoulli(500_000) {
+                        replicas[at].merge(&one);
+                        known[at].insert(write);
+                    }
+                }
+            }
+            let mut tracker = QuorumTracker::new((0..3).map(NodeId), 2);
+            for (at, replica) in replicas.iter().enumerate() {
+                tracker.record_response(NodeId(at as u32), replica.clone());
+            }
+            let all: BTreeSet<u32> = known.iter().flatten().copied().collect();
+            assert!(all.iter().copied().eq(tracker.merged().sorted()));
+            let lacking = (0..3).filter(|at| known[*at as usize] != all).map(NodeId);
+            assert!(lacking.eq(tracker.stale_replicas()), "seed {seed}");
+            for node in tracker.stale_replicas() {
+                assert!(replicas[node.index()].merge(&tracker.merged()));
+                repaired += 1;
+            }
+            assert!(replicas.iter().all(|replica| *replica == replicas[0]));
+        }
+        assert!(repaired > 100);
+    }
+}

@@ -1,0 +1,353 @@
+//! Quiescence: idle groups have no timers and send no messages.
+//!
+//! A leader whose followers are caught up sends `Quiesce` and cancels its timers; followers with
+//! the same log do likewise. Their hosts then exchange one `LivenessHeartbeat` per interval,
+//! however many groups they share. Any other envelope also proves liveness.
+//!
+//! A group wakes on a request or a Raft message; a waking leader's heartbeat wakes its followers.
+//! It also wakes when a peer host restarts or is silent for the minimum election timeout. The
+//! election timer then resumes from the last contact, so failover is no slower than without
+//! quiescence.
+//!
+//! A leader may also wake or disappear unnoticed on a healthy host. Liveness heartbeats therefore
+//! carry a digest of the quiesced groups that the sender leads. After two consecutive mismatches
+//! the receiver checks each group.
+//!
+//! A follower that misses `Quiesce` times out, and its pre-vote wakes the leader without changing
+//! the term. Quiescence is safe because it is indistinguishable from message delay.
+
+use super::{
+    App, GroupId, GroupMessage, Host, HostContext, HostEvent, LivenessHeartbeat, WakeReason,
+};
+use crate::entry::Payload;
+use crate::node::{Node, NodeContext, Role};
+use crate::progress::ProgressState;
+use crate::{Body, EntryId, Message, ReplicaId, Term, Timer};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use shardlab_base::hash::mix;
+use shardlab_base::{Duration, NodeId, Time};
+
+#[derive(Clone, Debug, Default)]
+struct Peer {
+    incarnation: Option<u64>,
+    last_contact: Time,
+    /// Count and digest of the quiesced groups that this host leads and the peer follows.
+    leads: (u32, u64),
+    /// The same for groups that the peer leads.
+    follows: (u32, u64),
+    /// The peer's last digest differed from the expected one.
+    mismatch: bool,
+}
+
+impl Peer {
+    fn shares_quiesced_groups(&self) -> bool {
+        self.leads.0 + self.follows.0 > 0
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Peers {
+    by_id: BTreeMap<NodeId, Peer>,
+    /// `None` if no quiesced group is shared with a peer.
+    next_heartbeat: Option<Time>,
+}
+
+impl Peers {
+    /// The next liveness heartbeat or peer timeout.
+    pub(super) fn next_deadline(&self, timeout: Duration) -> Option<Time> {
+        let related = self.by_id.values().filter(|peer| peer.shares_quiesced_groups());
+        related.fold(self.next_heartbeat, |due, peer| {
+            Time::earlier(due, Some(peer.last_contact + timeout))
+        })
+    }
+
+    fn last_contact(&self, node: NodeId) -> Option<Time> {
+        self.by_id
+            .get(&node)
+            .filter(|peer| peer.incarnation.is_some())
+            .map(|peer| peer.last_contact)
+    }
+}
+
+fn group_digest(group: GroupId, term: Term) -> u64 {
+    mix(u64::from(group.0) << 32 | u64::from(term.0))
+}
+
+impl<A: App> Host<A> {
+    /// Called when a leader's heartbeat is due. Returns true if the group quiesced instead.
+    pub(super) fn try_quiesce(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) -> bool {
+        let after = self.config.quiesce_after;
+        let timeout = self.config.raft.election_timeout.0;
+        let (now, peers) = (self.timers.now(), &self.peers);
+        let Some(member) = self.members.get_mut(&group) else { return false };
+        let node = member.replica.node();
+        let contacted =
+            |peer| peers.last_contact(peer).is_some_and(|contacted| now.since(contacted) < timeout);
+        let idle = after > 0
+            && node.log.last() == member.last
+            && node.leader_can_quiesce()
+            && node.progress().iter().all(|(peer, _)| contacted(*peer));
+        member.last = node.log.last();
+        member.idle_ticks = if idle { member.idle_ticks + 1 } else { 0 };
+        if !idle || member.idle_ticks < after {
+            return false;
+        }
+        let (term, last) = (node.term, node.log.last());
+        for (peer, progress) in node.progress() {
+            let item = GroupMessage::Quiesce { term, to: progress.replica, last };
+            self.outbox.send(*peer, group, item, false);
+        }
+        self.quiesce(group, ctx);
+        true
+    }
+
+    pub(super) fn on_quiesce(
+        &mut self,
+        from: NodeId,
+        group: GroupId,
+        request: (Term, ReplicaId, EntryId),
+        ctx: &mut HostContext<'_, A>,
+    ) {
+        let (term, to, last) = request;
+        let Some(member) = self.members.get(&group) else { return };
+        let node = member.node();
+        let agrees = node.leader == Some(from) && (node.term, node.replica) == (term, to);
+        if member.quiesced
+            || !agrees
+            || !node.follower_can_quiesce(last)
+            || self.config.quiesce_after == 0
+        {
+            return;
+        }
+        // `Quiesce` from the current leader implies that `last` is committed.
+        self.step_group(group, ctx, |node, node_ctx| node.commit_to(last.index, None, node_ctx));
+        self.quiesce(group, ctx);
+    }
+
+    fn quiesce(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) {
+        let Some(member) = self.members.get_mut(&group) else { return };
+        member.quiesced = true;
+        ctx.trace(HostEvent::Quiesced(group, member.node().term));
+        self.timers.cancel_group(group);
+        self.track_quiesced(group, true);
+    }
+
+    /// Adds a group to its peers' counts and digests, or removes it.
+    fn track_quiesced(&mut self, group: GroupId, quiesced: bool) {
+        let Some(member) = self.members.get(&group) else { return };
+        let node = member.node();
+        let group_digest = group_digest(group, node.term);
+        let change = |(count, digest): &mut (u32, u64)| {
+            *count = if quiesced { *count + 1 } else { count.saturating_sub(1) };
+            *digest ^= group_digest;
+        };
+        if node.role == Role::Leader {
+            for (peer, _) in node.progress() {
+                change(&mut self.peers.by_id.entry(*peer).or_default().leads);
+            }
+        } else if let Some(leader) = node.leader {
+            change(&mut self.peers.by_id.entry(leader).or_default().follows);
+        }
+        let any_quiesced = self.peers.by_id.values().any(Peer::shares_quiesced_groups);
+        let next =
+            self.timers.align_to_tick(self.timers.now()) + self.config.raft.heartbeat_interval;
+        self.peers.next_heartbeat = any_quiesced.then(|| self.peers.next_heartbeat.unwrap_or(next));
+    }
+
+    pub(super) fn untrack_quiesced(&mut self, group: GroupId) {
+        if self.members.get(&group).is_some_and(|member| member.quiesced) {
+            self.track_quiesced(group, false);
+        }
+    }
+
+    pub(super) fn wake(
+        &mut self,
+        group: GroupId,
+        reason: WakeReason,
+        ctx: &mut HostContext<'_, A>,
+    ) {
+        let Some(member) = self.members.get_mut(&group) else { return };
+        if reason == WakeReason::Request {
+            member.idle_ticks = 0;
+        }
+        if !member.quiesced {
+            return;
+        }
+        self.track_quiesced(group, false);
+        let Some(member) = self.members.get_mut(&group) else { return };
+        (member.quiesced, member.idle_ticks) = (false, 0);
+        let last_contact = member.node().leader.and_then(|leader| self.peers.last_contact(leader));
+        ctx.trace(HostEvent::Woke(group, reason));
+        self.step_group(group, ctx, |node, node_ctx| node.unquiesce(last_contact, node_ctx));
+    }
+
+    /// Wakes the quiesced groups that depend on `peer`.
+    #[cold]
+    fn on_peer_lost(&mut self, peer: NodeId, ctx: &mut HostContext<'_, A>) {
+        let relies = |node: &Node<A>| match node.role {
+            Role::Leader => node.progress().iter().any(|(other, _)| *other == peer),
+            _ => node.leader == Some(peer),
+        };
+        let affected = self.members.iter().filter(|(_, it)| it.quiesced && relies(it.node()));
+        let affected: Vec<GroupId> = affected.map(|(group, _)| *group).collect();
+        for group in affected {
+            self.wake(group, WakeReason::PeerLost, ctx);
+        }
+    }
+
+    pub(super) fn record_contact(
+        &mut self,
+        from: NodeId,
+        incarnation: u64,
+        ctx: &mut HostContext<'_, A>,
+    ) {
+        let mut peer = self.peers.by_id.entry(from).or_default();
+        if peer.incarnation.is_some_and(|known| known != incarnation) {
+            // Wake first, so that election timers resume from the last contact with the old
+            // incarnation.
+            self.on_peer_lost(from, ctx);
+            peer = self.peers.by_id.entry(from).or_default();
+        }
+        (peer.incarnation, peer.last_contact) = (Some(incarnation), ctx.now);
+    }
+
+    pub(super) fn check_liveness(&mut self, ctx: &mut HostContext<'_, A>) {
+        let (now, timeout) = (self.timers.now(), self.config.raft.election_timeout.0);
+        let expired =
+            |peer: &Peer| peer.shares_quiesced_groups() && now.since(peer.last_contact) >= timeout;
+        let expired: Vec<NodeId> = self
+            .peers
+            .by_id
+            .iter()
+            .filter(|(_, peer)| expired(peer))
+            .map(|(node, _)| *node)
+            .collect();
+        for peer in expired {
+            self.on_peer_lost(peer, ctx);
+        }
+    }
+
+    pub(super) fn send_liveness_heartbeats(&mut self) {
+        let now = self.timers.now();
+        if self.peers.next_heartbeat.is_none_or(|due| due > now) {
+            return;
+        }
+        self.peers.next_heartbeat =
+            Some(self.timers.align_to_tick(now) + self.config.raft.heartbeat_interval);
+        for (node, peer) in
+            self.peers.by_id.iter().filter(|(_, peer)| peer.shares_quiesced_groups())
+        {
+            self.outbox.liveness(*node, LivenessHeartbeat { quiesced_digest: peer.leads.1 });
+        }
+    }
+
+    pub(super) fn on_liveness_heartbeat(&mut self, from: NodeId, heartbeat: LivenessHeartbeat) {
+        let peer = self.peers.by_id.entry(from).or_default();
+        let mismatch = peer.follows.1 != heartbeat.quiesced_digest;
+        // A single mismatch may be caused by messages in flight.
+        let reconcile = mismatch && peer.mismatch;
+        peer.mismatch = mismatch && !reconcile;
+        if !reconcile {
+            return;
+        }
+        for (group, member) in self.members.iter() {
+            let node = member.node();
+            if member.quiesced && node.role != Role::Leader && node.leader == Some(from) {
+                self.outbox.send(from, *group, GroupMessage::CheckQuiesced(node.term), false);
+            }
+        }
+    }
+
+    #[cold]
+    pub(super) fn on_check_quiesced(&mut self, from: NodeId, group: GroupId, term: Term) {
+        let leads = |node: &Node<A>| node.role == Role::Leader && node.term == term;
+        let member = self.members.get(&group);
+        if !member.is_some_and(|member| member.quiesced && leads(member.node())) {
+            self.outbox.send(from, group, GroupMessage::Unquiesce(term), false);
+        }
+    }
+
+    #[cold]
+    pub(super) fn on_unquiesce(
+        &mut self,
+        from: NodeId,
+        group: GroupId,
+        term: Term,
+        ctx: &mut HostContext<'_, A>,
+    ) {
+        let follows = |node: &Node<A>| node.leader == Some(from) && node.term == term;
+        if self.members.get(&group).is_some_and(|member| follows(member.node())) {
+            self.wake(group, WakeReason::LeaderNotQuiesced, ctx);
+        }
+    }
+}
+
+impl<P: Payload> Node<P> {
+    /// Whether `message` is a reply that was in flight when the group quiesced, and need not wake
+    /// it.
+    pub(super) fn is_redundant_reply(&self, from: NodeId, message: &Message<P>) -> bool {
+        let is_reply = matches!(message.body, Body::HeartbeatReply { .. } | Body::Appended { .. });
+        let known = self.progress().iter().find(|(peer, _)| *peer == from);
+        is_reply
+            && message.term == self.term
+            && known.is_some_and(|(_, progress)| progress.replica == message.replica)
+    }
+
+    /// Whether no write or incoming snapshot is pending.
+    fn is_io_idle(&self) -> bool {
+        let disk = &self.write_state;
+        let written =
+            disk.issued == disk.completed && !disk.hard_state_dirty && disk.barrier.is_none();
+        written && self.incoming_snapshot.is_none()
+    }
+
+    /// A forwarded read does not prevent quiescence: its reply, if any, wakes the group.
+    fn follower_can_quiesce(&self, last: EntryId) -> bool {
+        self.role == Role::Follower && self.is_io_idle() && self.log.last() == last
+    }
+
+    fn leader_can_quiesce(&self) -> bool {
+        let last = self.log.last().index;
+        let members = self.members();
+        let membership_stable = !members.is_joint()
+            && members.target.is_none()
+            && members.readmitted.iter().all(|returned| !returned.pending_promotion);
+        let caught_up = |(node, progress): &(NodeId, super::super::progress::Progress<P>)| {
+            self.counts_toward_quorum(*node, progress)
+                && progress.matched == last
+                && progress.sent_commit == last
+                && matches!(progress.state, ProgressState::Replicate)
+                && progress.round + MAX_UNACKED_ROUNDS >= self.leader_state.round
+        };
+        self.role == Role::Leader
+            && self.is_io_idle()
+            && membership_stable
+            && (self.commit, self.applied, self.leader_state.durable_index) == (last, last, last)
+            && self.leader_state.transfer.is_none()
+            && self.reads.pending_count() == 0
+            && self.leader_state.progress.iter().all(caught_up)
+    }
+
+    /// Restarts the timers. `last_contact` is when a follower last heard from the leader's host.
+    fn unquiesce(&mut self, last_contact: Option<Time>, ctx: &mut NodeContext<'_, P>) {
+        if self.role == Role::Leader {
+            for (_, progress) in &mut self.leader_state.progress {
+                progress.active = true;
+            }
+            if self.config.check_quorum {
+                ctx.set_timer(Timer::CheckQuorum, self.config.election_timeout.0);
+            }
+            self.on_timer(Timer::Heartbeat, ctx);
+            return;
+        }
+        self.last_leader_contact = self.last_leader_contact.max(last_contact);
+        self.election_timer.0 = last_contact
+            .map_or(self.election_timer.0, |last_contact| self.election_timer.0.max(last_contact));
+        let remaining = (self.election_timer.0 + self.election_timer.1).since(ctx.now);
+        ctx.set_timer(Timer::Election, remaining);
+    }
+}
+
+/// Heartbeat rounds that may be outstanding when a leader quiesces.
+const MAX_UNACKED_ROUNDS: u64 = 8;

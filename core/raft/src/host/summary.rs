@@ -1,0 +1,78 @@
+//! Compact envelope summaries for the trace. Whole envelopes would take about 40% of the memory of
+//! a run with 100 groups.
+
+use super::{Envelope, GroupId, GroupMessage};
+use crate::entry::Payload;
+use crate::message_kind::MessageKind;
+use alloc::boxed::Box;
+use core::hash::{Hash, Hasher};
+use shardlab_base::MessageClass;
+
+#[derive(Clone, Debug)]
+pub struct EnvelopeSummary {
+    message_kind: Option<MessageKind>,
+    groups: Groups,
+    /// Represents the full contents in the trace hash.
+    digest: u64,
+}
+
+/// Avoids allocating for the common single-item envelope.
+#[derive(Clone, Debug)]
+enum Groups {
+    One(GroupId),
+    Many(Box<[GroupId]>),
+}
+
+impl<P: Payload> Envelope<P> {
+    /// Kind of the first Raft message.
+    fn message_kind(&self) -> Option<MessageKind> {
+        self.items.iter().find_map(|(_, item)| match item {
+            GroupMessage::Raft(message) => Some(MessageKind::of(&message.body)),
+            _ => None,
+        })
+    }
+
+    /// How the UI draws the envelope. Called every frame, so it builds no summary.
+    #[must_use]
+    pub fn form(&self) -> MessageClass {
+        self.message_kind().map_or(MessageClass::Heartbeat, MessageKind::form)
+    }
+}
+
+impl EnvelopeSummary {
+    /// `digest` is that of the send event.
+    #[inline]
+    #[must_use]
+    pub fn of<P: Payload>(envelope: &Envelope<P>, digest: u64) -> Self {
+        let groups = match &*envelope.items {
+            [(group, _)] => Groups::One(*group),
+            items => Groups::Many(items.iter().map(|(group, _)| *group).collect()),
+        };
+        Self { message_kind: envelope.message_kind(), groups, digest }
+    }
+
+    #[must_use]
+    pub fn kind(&self) -> &'static str {
+        self.message_kind.map_or("alive", MessageKind::label)
+    }
+
+    #[must_use]
+    pub fn form(&self) -> MessageClass {
+        self.message_kind.map_or(MessageClass::Heartbeat, MessageKind::form)
+    }
+
+    /// The group of each item.
+    #[must_use]
+    pub fn groups(&self) -> &[GroupId] {
+        match &self.groups {
+            Groups::One(group) => core::slice::from_ref(group),
+            Groups::Many(groups) => groups,
+        }
+    }
+}
+
+impl Hash for EnvelopeSummary {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_u64(self.digest);
+    }
+}

@@ -1,0 +1,149 @@
+//! Multiplexes the timers of all groups onto one host timer.
+
+use super::{App, GroupId, HostContext, Timer};
+use crate::Timer as RaftTimer;
+use alloc::collections::{BTreeMap, BTreeSet};
+use shardlab_base::{Duration, Time};
+
+/// Deadlines are on the host's monotonic clock.
+#[derive(Clone, Debug)]
+pub(super) struct TimerQueue {
+    /// Ordered by `key`: the earliest deadline is last, where removal is cheapest.
+    queue: BTreeSet<u128>,
+    by_group: BTreeMap<GroupId, [Option<Time>; 4]>,
+    armed_for: Option<Time>,
+    /// Time of the current step, rounded up to the deadline if clock drift fired the timer early.
+    now: Time,
+    heartbeat_interval: Duration,
+}
+
+/// Indexed by `slot`.
+const TIMERS: [RaftTimer; 4] =
+    [RaftTimer::Election, RaftTimer::Heartbeat, RaftTimer::CheckQuorum, RaftTimer::Transfer];
+
+/// Packs a timer into a sort key; earlier deadlines are greater.
+fn key(due: Time, group: GroupId, slot: usize) -> u128 {
+    !(u128::from(due.0) << 64 | u128::from(group.0) << 32 | slot as u128)
+}
+
+/// `Stored` has no slot, because the outbox tracks write completions.
+fn slot(timer: RaftTimer) -> Option<usize> {
+    match timer {
+        RaftTimer::Election => Some(0),
+        RaftTimer::Heartbeat => Some(1),
+        RaftTimer::CheckQuorum => Some(2),
+        RaftTimer::Transfer => Some(3),
+        RaftTimer::Stored(_) => None,
+    }
+}
+
+impl TimerQueue {
+    pub(super) fn new(heartbeat_interval: Duration) -> Self {
+        Self {
+            queue: BTreeSet::new(),
+            by_group: BTreeMap::new(),
+            armed_for: None,
+            now: Time::ZERO,
+            heartbeat_interval: Duration(heartbeat_interval.0.max(1)),
+        }
+    }
+
+    pub(super) fn set_now(&mut self, now: Time) {
+        self.now = now;
+    }
+
+    pub(super) fn on_fired(&mut self) {
+        self.now = self.now.max(self.armed_for.take().unwrap_or_default());
+    }
+
+    pub(super) fn now(&self) -> Time {
+        self.now
+    }
+
+    /// Rounds down to a multiple of the heartbeat interval.
+    pub(super) fn align_to_tick(&self, time: Time) -> Time {
+        Time(time.0 - time.0 % self.heartbeat_interval.0)
+    }
+
+    pub(super) fn arm(&mut self, group: GroupId, timer: RaftTimer, after: Duration) {
+        let due = self.now + after;
+        let due = match timer {
+            // Align with other groups, but no earlier than the next tick.
+            RaftTimer::Heartbeat => {
+                self.align_to_tick(due).max(self.align_to_tick(self.now) + self.heartbeat_interval)
+            }
+            // Round up, so that followers get the full interval to respond.
+            RaftTimer::CheckQuorum => {
+                let before = self.align_to_tick(due);
+                if before < due { before + self.heartbeat_interval } else { due }
+            }
+            _ => due,
+        };
+        self.set_deadline(group, timer, Some(due));
+    }
+
+    pub(super) fn disarm(&mut self, group: GroupId, timer: RaftTimer) {
+        self.set_deadline(group, timer, None);
+    }
+
+    fn set_deadline(&mut self, group: GroupId, timer: RaftTimer, due: Option<Time>) {
+        let Some(at) = slot(timer) else { return };
+        let deadline = &mut self.by_group.entry(group).or_insert([None; 4])[at];
+        if let Some(before) = core::mem::replace(deadline, due) {
+            self.queue.remove(&key(before, group, at));
+        }
+        if let Some(due) = due {
+            self.queue.insert(key(due, group, at));
+        }
+    }
+
+    pub(super) fn cancel_group(&mut self, group: GroupId) {
+        for timer in TIMERS {
+            self.disarm(group, timer);
+        }
+    }
+
+    fn peek(&self) -> Option<(Time, GroupId, RaftTimer)> {
+        let key = !*self.queue.last()?;
+        Some((Time((key >> 64) as u64), GroupId((key >> 32) as u32), TIMERS[key as usize % 4]))
+    }
+
+    pub(super) fn pop_expired(&mut self) -> Option<(GroupId, RaftTimer)> {
+        let (due, group, timer) = self.peek()?;
+        if due > self.now {
+            return None;
+        }
+        self.queue.pop_last();
+        self.by_group.entry(group).or_default()[slot(timer)?] = None;
+        Some((group, timer))
+    }
+
+    /// The earliest deadline, after rescheduling election timers that leader contact has postponed.
+    pub(super) fn next_deadline(
+        &mut self,
+        election_deadline: impl Fn(GroupId) -> Option<Time>,
+    ) -> Option<Time> {
+        loop {
+            let (due, group, timer) = self.peek()?;
+            match (timer == RaftTimer::Election).then(|| election_deadline(group)).flatten() {
+                Some(later) if later > due => self.set_deadline(group, timer, Some(later)),
+                _ => return Some(due),
+            }
+        }
+    }
+
+    pub(super) fn arm_host_timer<A: App>(
+        &mut self,
+        due: Option<Time>,
+        ctx: &mut HostContext<'_, A>,
+    ) {
+        if self.armed_for == due {
+            return;
+        }
+        self.armed_for = due;
+        match due {
+            Some(due) => ctx.set_timer(Timer::Tick, due.since(ctx.now)),
+            None => ctx.cancel_timer(Timer::Tick),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Raft's invariants, violations and coverage counters.
+
+use alloc::string::String;
+use shardlab_base::{NodeId, Time};
+
+/// The safety properties of Figure 3 of the paper, plus implementation invariants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[repr(u8)]
+pub enum RaftInvariant {
+    /// At most one leader per term.
+    ElectionSafety = 0,
+    /// At most one vote per replica and term, even across restarts.
+    OneVote = 1,
+    LeaderAppendOnly = 2,
+    /// Logs that share an index and term are identical up to that index.
+    LogMatching = 3,
+    /// A leader holds every entry that was committed in the terms before its own.
+    LeaderCompleteness = 4,
+    /// No two nodes commit different entries at the same index.
+    StateMachineSafety = 5,
+    /// A node never truncates an entry that it knows is committed.
+    CommitStability = 6,
+    /// A running node's term and commit index never decrease.
+    Monotonicity = 7,
+    /// An entry is durable on a quorum when the leader commits it.
+    Durability = 8,
+    /// Replicas that have applied the same entries hold the same state.
+    ReplicaConsistency = 9,
+}
+
+impl RaftInvariant {
+    pub const ALL: [Self; 10] = [
+        Self::ElectionSafety,
+        Self::OneVote,
+        Self::LeaderAppendOnly,
+        Self::LogMatching,
+        Self::LeaderCompleteness,
+        Self::StateMachineSafety,
+        Self::CommitStability,
+        Self::Monotonicity,
+        Self::Durability,
+        Self::ReplicaConsistency,
+    ];
+
+    #[must_use]
+    pub fn description(self) -> &'static str {
+        match self {
+            Self::ElectionSafety => "one leader a term",
+            Self::OneVote => "one vote a term",
+            Self::LeaderAppendOnly => "a leader only appends",
+            Self::LogMatching => "same place and term, same log",
+            Self::LeaderCompleteness => "a leader holds all that is committed",
+            Self::StateMachineSafety => "nobody commits anything else",
+            Self::CommitStability => "what is committed stays",
+            Self::Monotonicity => "terms and commits only grow",
+            Self::Durability => "what is acknowledged is on a majority's disks",
+            Self::ReplicaConsistency => "same entries applied, same state",
+        }
+    }
+
+    /// Returns the explanation to show if the invariant held only vacuously, and whether the run
+    /// exercised it.
+    #[must_use]
+    pub fn exercised(self, coverage: &RaftCoverage) -> (&'static str, bool) {
+        match self {
+            Self::ElectionSafety => ("nobody was elected", coverage.leaders > 0),
+            Self::OneVote => ("nobody voted", coverage.votes > 0 || coverage.leaders > 0),
+            Self::LeaderAppendOnly => ("no leader appended anything", coverage.leaders > 0),
+            Self::LogMatching => {
+                ("no entry came into a second log", coverage.replicated_entries > 0)
+            }
+            Self::LeaderCompleteness => (
+                "no leader came after something had been committed",
+                coverage.leaders_after_commit > 0,
+            ),
+            Self::StateMachineSafety => {
+                ("no two nodes committed the same entry", coverage.repeated_commits > 0)
+            }
+            Self::CommitStability | Self::Monotonicity => {
+                ("nothing was committed", coverage.commits > 0)
+            }
+            Self::Durability => (
+                "no leader committed anything that disks could show which do not lie",
+                coverage.durability_checks > 0,
+            ),
+            Self::ReplicaConsistency => {
+                ("no two replicas applied the same entry", coverage.state_comparisons > 0)
+            }
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violation {
+    pub invariant: RaftInvariant,
+    pub at: Time,
+    /// The violating trace event.
+    pub seq: u32,
+    /// The earlier trace event that it contradicts, if known.
+    pub conflicting_seq: Option<u32>,
+    pub node: NodeId,
+    pub message: String,
+}
+
+/// Counts the events that exercise the invariants.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RaftCoverage {
+    pub leaders: u32,
+    pub candidates: u32,
+    pub pre_candidates: u32,
+    /// Excludes votes for oneself.
+    pub votes: u32,
+    pub quorums_lost: u32,
+    pub appends: u32,
+    pub truncations: u32,
+    /// Distinct committed indexes.
+    pub commits: u64,
+    pub compactions: u32,
+    pub snapshots_sent: u32,
+    pub installs: u32,
+    pub memberships: u32,
+    pub joint_memberships: u32,
+    pub transfers: u32,
+    /// Restarts with a non-empty log.
+    pub restarts: u32,
+    pub replicated_entries: u64,
+    pub leaders_after_commit: u32,
+    /// Commits of an index that was already committed elsewhere.
+    pub repeated_commits: u64,
+    pub durability_checks: u64,
+    pub state_comparisons: u64,
+    /// Nodes that lost acknowledged data.
+    pub disks_lost: u32,
+    /// Data losses that a leader noticed.
+    pub losses_detected: u32,
+}

@@ -1,0 +1,324 @@
+//! Each script violates an invariant or serves a stale read with its planted bug, and passes
+//! without it.
+
+use super::{RaftChecker, RaftInvariant};
+use crate::bug::Bugs;
+use crate::tests::net::{TestNetwork, entry_id, ids};
+use crate::{Body, Bug, Config, Durable, Index, Role, Term, Timer};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId, Time};
+
+fn violated(net: &TestNetwork) -> Vec<RaftInvariant> {
+    let mut checker = RaftChecker::new();
+    let mut starts = net.starts.iter().peekable();
+    for (seq, (node, note)) in net.events.iter().enumerate() {
+        while starts.next_if(|start| **start == seq).is_some() {
+            checker.on_started(NodeId(*node));
+        }
+        checker.observe(Time(seq as u64), seq as u32, NodeId(*node), note);
+    }
+    let mut found: Vec<RaftInvariant> =
+        checker.violations().iter().map(|it| it.invariant).collect();
+    found.sort_unstable();
+    found.dedup();
+    found
+}
+
+#[track_caller]
+fn assert_caught(bug: Bug, invariant: RaftInvariant, script: impl Fn(Bugs) -> TestNetwork) {
+    assert_eq!(violated(&script(Bugs::default())), [], "the correct variant is clean");
+    let found = violated(&script(Bugs::default().with(bug)));
+    assert!(found.contains(&invariant), "{bug:?}: {found:?}");
+}
+
+fn with_leader(count: u32, bugs: Bugs) -> TestNetwork {
+    let mut net = TestNetwork::with_config(count, |config| config.bugs = bugs);
+    net.elect(0);
+    net
+}
+
+fn add_node(net: &mut TestNetwork, bugs: Bugs) -> u32 {
+    let config = Config { members: Rc::default(), bugs, ..Config::default() };
+    let name = net.nodes.len() as u64;
+    let node = net.add(name, config, Durable::default());
+    net.start(node);
+    node
+}
+
+/// The first attempt may only discover a higher term.
+fn try_to_elect(net: &mut TestNetwork, node: u32) {
+    for _ in 0..2 {
+        if net.role(node) != Role::Leader {
+            net.expire_election_timer(node);
+            net.deliver_all();
+        }
+    }
+}
+
+#[test]
+fn detects_commit_old_terms() {
+    // Figure 8 of the paper: n0 and n1 hold an entry of term 2, n4 has led alone in term 3.
+    assert_caught(Bug::CommitOldTerms, RaftInvariant::LeaderCompleteness, |bugs| {
+        let logs: [&[u32]; 5] = [&[1, 2], &[1, 2], &[1], &[1], &[1, 3]];
+        let mut net = TestNetwork::from_logs(&logs, |config| {
+            config.pre_vote = false;
+            config.check_quorum = false;
+            config.bugs = bugs;
+        });
+        for node in 0..3 {
+            net.nodes[node].durable.hard_state.term = Term(3);
+            net.restart(node as u32);
+        }
+        // n0 leads term 4 and replicates its old entry to n2, but not its no-op.
+        net.expire_election_timer(0);
+        for node in [1, 2] {
+            net.deliver(0, node);
+            net.deliver(node, 0);
+        }
+        assert_eq!((net.role(0), net.term(0)), (Role::Leader, 4));
+        net.drop_all();
+        let old = net.node(0).log().get(Index(2)).cloned();
+        let entries: Vec<_> = old.into_iter().collect();
+        let body = Body::Append {
+            prev: entry_id(1, 1),
+            entries: entries.into(),
+            commit: Index(0),
+            acked: false,
+        };
+        net.inject(0, 2, 4, body);
+        net.deliver(2, 0);
+        net.inject(1, 0, 4, Body::Appended { upto: Index(2) });
+        net.drop_all();
+        // n0 crashes; n4 wins with n2 and n3 and replicates its term 3 entry.
+        net.crash(0);
+        net.crash(1);
+        net.elect(4);
+        net.heartbeat(4);
+        net
+    });
+}
+
+#[test]
+fn detects_vote_blindly() {
+    assert_caught(Bug::VoteBlindly, RaftInvariant::LeaderCompleteness, |bugs| {
+        let mut net = with_leader(3, bugs);
+        net.isolate(2);
+        net.propose(0, 1).expect("it leads");
+        net.deliver_all();
+        net.heal();
+        net.crash(0);
+        try_to_elect(&mut net, 2);
+        net
+    });
+}
+
+#[test]
+fn detects_forget_vote() {
+    assert_caught(Bug::ForgetVote, RaftInvariant::OneVote, |bugs| {
+        let mut net = TestNetwork::with_config(3, |config| config.bugs = bugs);
+        let request = Body::RequestVote { pre: false, last: entry_id(0, 0), forced: false };
+        net.inject(0, 2, 1, request.clone());
+        net.restart(2);
+        net.inject(1, 2, 1, request);
+        net
+    });
+}
+
+#[test]
+fn detects_ack_unsynced() {
+    assert_caught(Bug::AckUnsynced, RaftInvariant::LeaderCompleteness, |bugs| {
+        let mut net = with_leader(3, bugs);
+        net.stall_writes(1);
+        net.stall_writes(2);
+        net.propose(0, 1).expect("it leads");
+        net.deliver_all();
+        for node in [1, 2] {
+            net.crash(node);
+            net.nodes[node as usize].unstall_disk();
+            net.start(node);
+        }
+        net.crash(0);
+        net.drop_all();
+        try_to_elect(&mut net, 1);
+        net
+    });
+}
+
+#[test]
+fn detects_truncate_matching() {
+    assert_caught(Bug::TruncateMatching, RaftInvariant::CommitStability, |bugs| {
+        let mut net = with_leader(3, bugs);
+        net.propose(0, 1).expect("it leads");
+        let old = net.between(0, 1)[0].clone();
+        net.deliver_all();
+        net.propose(0, 2).expect("it leads");
+        net.deliver_all();
+        net.deliver_message(0, 1, old);
+        net
+    });
+}
+
+#[test]
+fn detects_forget_members() {
+    assert_caught(Bug::ForgetMembers, RaftInvariant::StateMachineSafety, |bugs| {
+        let mut net = TestNetwork::with_config(3, |config| {
+            config.bugs = bugs;
+            config.retained_entries = 0;
+        });
+        add_node(&mut net, bugs);
+        add_node(&mut net, bugs);
+        net.elect(0);
+        let five = ids(&[0, 1, 2, 3, 4]);
+        net.step(0, |node, ctx| node.reconfigure(&five, &[], ctx)).expect("it leads");
+        net.deliver_all();
+        net.heartbeat(0);
+        net.heartbeat(0);
+        // n1 and n2 come back from their snapshots, and are cut off together.
+        for node in [1, 2] {
+            net.compact(node);
+            net.restart(node);
+        }
+        net.partition(&[1, 2], &[0, 3, 4]);
+        net.propose(0, 1).expect("it leads");
+        net.deliver_all();
+        try_to_elect(&mut net, 1);
+        net.deliver_all();
+        net
+    });
+}
+
+#[test]
+fn detects_one_step() {
+    assert_caught(Bug::OneStep, RaftInvariant::StateMachineSafety, |bugs| {
+        let mut net = with_leader(3, bugs);
+        add_node(&mut net, bugs);
+        add_node(&mut net, bugs);
+        net.partition(&[1, 2], &[0, 3, 4]);
+        let next = ids(&[0, 3, 4]);
+        net.step(0, |node, ctx| node.reconfigure(&next, &[], ctx)).expect("it leads");
+        net.deliver_all();
+        net.heartbeat(0);
+        net.heartbeat(0);
+        try_to_elect(&mut net, 1);
+        net.deliver_all();
+        net
+    });
+}
+
+#[test]
+fn detects_stale_append() {
+    assert_caught(Bug::StaleAppend, RaftInvariant::CommitStability, |bugs| {
+        let mut net = with_leader(3, bugs);
+        net.propose(0, 1).expect("it leads");
+        let old = net.between(0, 2)[0].clone();
+        net.drop_all();
+        net.partition(&[0], &[1, 2]);
+        net.elect(1);
+        net.heartbeat(1);
+        net.deliver_message(0, 2, old);
+        net
+    });
+}
+
+#[test]
+fn detects_learner_counts() {
+    assert_caught(Bug::LearnerCounts, RaftInvariant::LeaderCompleteness, |bugs| {
+        let mut net = with_leader(3, bugs);
+        add_node(&mut net, bugs);
+        add_node(&mut net, bugs);
+        let (voters, learners) = (ids(&[0, 1, 2]), ids(&[3, 4]));
+        net.step(0, |node, ctx| node.reconfigure(&voters, &learners, ctx)).expect("it leads");
+        net.deliver_all();
+        net.heartbeat(0);
+        net.partition(&[0, 3, 4], &[1, 2]);
+        net.propose(0, 1).expect("it leads");
+        net.deliver_all();
+        try_to_elect(&mut net, 1);
+        net
+    });
+}
+
+fn has_stale_read(net: &TestNetwork, node: u32, committed: u64) -> bool {
+    assert_eq!(violated(net), [], "no law is broken, only the read is wrong");
+    let reads = &net.nodes[node as usize].reads;
+    reads.iter().any(|(_, answer)| answer.is_ok_and(|index| index.0 < committed))
+}
+
+#[test]
+fn early_read_is_stale() {
+    let script = |bugs| {
+        let mut net = with_leader(3, bugs);
+        net.propose(0, 1).expect("it leads");
+        // Only the leader knows that it is committed.
+        for node in [1, 2] {
+            net.deliver(0, node);
+            net.deliver(node, 0);
+        }
+        assert_eq!((net.commit(0), net.commit(1)), (2, 1));
+        net.drop_all();
+        net.crash(0);
+        net.expire_election_timer(1);
+        for _ in 0..2 {
+            net.deliver(1, 2);
+            net.deliver(2, 1);
+        }
+        assert_eq!(net.role(1), Role::Leader);
+        net.drop_all();
+        net.read(1, 5, false);
+        for round in 1..4 {
+            net.inject(2, 1, 2, Body::HeartbeatReply { round });
+        }
+        has_stale_read(&net, 1, 2)
+    };
+    assert!(!script(Bugs::default()));
+    assert!(script(Bugs::default().with(Bug::EarlyRead)));
+}
+
+#[test]
+fn reused_read_is_stale() {
+    let script = |bugs| {
+        let mut net = with_leader(3, bugs);
+        net.propose(0, 1).expect("it leads");
+        net.deliver_all();
+        net.read(0, 1, false);
+        net.deliver_all();
+        net.isolate(0);
+        net.elect(1);
+        net.propose(1, 2).expect("it leads");
+        net.deliver_all();
+        // The client reuses its token.
+        net.read(0, 1, false);
+        net.deliver_all();
+        has_stale_read(&net, 0, 2);
+        net.nodes[0].reads.len() == 2 && net.commit(0) < net.commit(1)
+    };
+    assert!(!script(Bugs::default()));
+    assert!(script(Bugs::default().with(Bug::ReusedRead)));
+}
+
+#[test]
+fn lease_read_with_stopped_clock_is_stale() {
+    // Leases assume bounded clock drift. Here the old leader's clock stops.
+    let script = |clock_stopped: bool| {
+        let mut net =
+            TestNetwork::with_config(3, |config| config.lease = Some(Duration::millis(100)));
+        net.elect(0);
+        net.propose(0, 1).expect("it leads");
+        net.deliver_all();
+        net.heartbeat(0);
+        let then = net.now;
+        net.isolate(0);
+        net.elect(1);
+        net.propose(1, 2).expect("it leads");
+        net.deliver_all();
+        if clock_stopped {
+            net.now = then;
+        }
+        net.fire_timer(0, Timer::Heartbeat);
+        net.read(0, 5, true);
+        has_stale_read(&net, 0, net.commit(1))
+    };
+    assert!(!script(false));
+    assert!(script(true));
+}

@@ -1,0 +1,88 @@
+//! Classifies messages for display.
+
+use super::entry::Payload;
+use super::message::Body;
+use shardlab_base::MessageClass;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum MessageKind {
+    RequestPreVote,
+    RequestVote,
+    PreVote,
+    Vote,
+    VoteDenied,
+    Append,
+    Appended,
+    Rejected,
+    DataLost,
+    Commit,
+    Heartbeat,
+    HeartbeatReply,
+    InstallSnapshot,
+    SnapshotAck,
+    TimeoutNow,
+    ReadIndex,
+    ReadIndexReply,
+}
+
+impl MessageKind {
+    pub(super) fn of<P: Payload>(body: &Body<P>) -> Self {
+        match body {
+            Body::RequestVote { pre: true, .. } => Self::RequestPreVote,
+            Body::RequestVote { .. } => Self::RequestVote,
+            Body::Vote { granted: true, pre: true } => Self::PreVote,
+            Body::Vote { granted: true, .. } => Self::Vote,
+            Body::Vote { .. } => Self::VoteDenied,
+            Body::Append { .. } => Self::Append,
+            Body::Appended { .. } => Self::Appended,
+            Body::Rejected { .. } => Self::Rejected,
+            Body::DataLost => Self::DataLost,
+            Body::Heartbeat { round: 0, .. } => Self::Commit,
+            Body::Heartbeat { .. } => Self::Heartbeat,
+            Body::HeartbeatReply { .. } => Self::HeartbeatReply,
+            Body::InstallSnapshot { .. } => Self::InstallSnapshot,
+            Body::SnapshotAck { .. } => Self::SnapshotAck,
+            Body::TimeoutNow => Self::TimeoutNow,
+            Body::ReadIndex { .. } => Self::ReadIndex,
+            Body::ReadIndexReply { .. } => Self::ReadIndexReply,
+        }
+    }
+
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::RequestPreVote => "pre-vote?",
+            Self::RequestVote => "vote?",
+            Self::PreVote => "pre-vote",
+            Self::Vote => "vote",
+            Self::VoteDenied => "no vote",
+            Self::Append => "append",
+            Self::Appended => "appended",
+            Self::Rejected => "rejected",
+            Self::DataLost => "forgotten",
+            Self::Commit => "commit",
+            Self::Heartbeat => "heartbeat",
+            Self::HeartbeatReply => "alive",
+            Self::InstallSnapshot => "snapshot",
+            Self::SnapshotAck => "taken",
+            Self::TimeoutNow => "stand now",
+            Self::ReadIndex => "read index?",
+            Self::ReadIndexReply => "read index",
+        }
+    }
+
+    pub(super) fn form(self) -> MessageClass {
+        match self {
+            Self::RequestPreVote | Self::RequestVote | Self::TimeoutNow => MessageClass::Election,
+            Self::PreVote | Self::Vote => MessageClass::Accept,
+            Self::VoteDenied | Self::Rejected | Self::DataLost => MessageClass::Reject,
+            Self::Append => MessageClass::Data,
+            Self::Commit | Self::Heartbeat => MessageClass::Heartbeat,
+            Self::InstallSnapshot => MessageClass::Bulk,
+            Self::Appended
+            | Self::HeartbeatReply
+            | Self::SnapshotAck
+            | Self::ReadIndex
+            | Self::ReadIndexReply => MessageClass::Ack,
+        }
+    }
+}

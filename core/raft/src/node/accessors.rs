@@ -1,0 +1,154 @@
+//! Read-only accessors of `Node`.
+
+use super::{Node, Role};
+use crate::bug::Bug;
+use crate::config::Config;
+use crate::entry::Payload;
+use crate::entry_id::{Index, Term};
+use crate::log::Log;
+use crate::membership::{Membership, ReplicaId};
+use crate::progress::Progress;
+use alloc::rc::Rc;
+use shardlab_base::{NodeId, Time};
+
+impl<P: Payload> Node<P> {
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
+    #[must_use]
+    pub fn term(&self) -> Term {
+        self.term
+    }
+
+    #[must_use]
+    pub fn vote(&self) -> Option<NodeId> {
+        self.vote
+    }
+
+    #[must_use]
+    pub fn replica(&self) -> ReplicaId {
+        self.replica
+    }
+
+    /// Whether a new replica id or the recovered state is being persisted, which blocks other
+    /// writes.
+    #[must_use]
+    pub fn has_write_barrier(&self) -> bool {
+        self.write_state.barrier.is_some()
+    }
+
+    /// `time` is on the local clock.
+    #[must_use]
+    pub fn has_leader_contact_since(&self, time: Time) -> bool {
+        self.last_leader_contact.is_some_and(|heard| heard > time)
+    }
+
+    #[must_use]
+    pub fn role(&self) -> Role {
+        self.role
+    }
+
+    #[must_use]
+    pub fn leader(&self) -> Option<NodeId> {
+        self.leader
+    }
+
+    #[must_use]
+    pub fn log(&self) -> &Log<P> {
+        &self.log
+    }
+
+    /// The commit index.
+    #[must_use]
+    pub fn commit(&self) -> Index {
+        self.commit
+    }
+
+    /// The last index handed to the owner.
+    #[must_use]
+    pub fn applied(&self) -> Index {
+        self.applied
+    }
+
+    /// The latest membership in the log, committed or not.
+    #[must_use]
+    pub fn members(&self) -> &Rc<Membership> {
+        // `memberships` is never empty.
+        &self.memberships[self.memberships.len() - 1].1
+    }
+
+    #[must_use]
+    pub fn membership_index(&self) -> Index {
+        self.memberships[self.memberships.len() - 1].0
+    }
+
+    #[must_use]
+    pub fn members_at(&self, index: Index) -> Rc<Membership> {
+        let at = self.memberships.partition_point(|(from, _)| *from <= index).saturating_sub(1);
+        self.memberships[at].1.clone()
+    }
+
+    /// Responses received in the current election.
+    #[must_use]
+    pub fn votes(&self) -> &[(NodeId, bool)] {
+        &self.votes
+    }
+
+    #[must_use]
+    pub fn progress(&self) -> &[(NodeId, Progress<P>)] {
+        &self.leader_state.progress
+    }
+
+    /// On the local clock. `None` for leaders and nodes that cannot campaign.
+    #[must_use]
+    pub fn election_deadline(&self) -> Option<Time> {
+        (self.role != Role::Leader && self.is_promotable())
+            .then(|| self.election_timer.0 + self.election_timer.1)
+    }
+
+    /// On the local clock.
+    #[must_use]
+    pub fn election_timer_start(&self) -> Time {
+        self.election_timer.0
+    }
+
+    /// Lease expiry on the local clock.
+    #[must_use]
+    pub fn lease_until(&self) -> Option<Time> {
+        self.leader_state
+            .lease_until
+            .filter(|_| self.role == Role::Leader && !self.leader_state.lease_revoked)
+    }
+
+    #[must_use]
+    pub fn transferee(&self) -> Option<NodeId> {
+        self.leader_state.transfer.map(|(to, _)| to)
+    }
+
+    /// Time on the leader's clock as of which this node has every committed entry. For a leader,
+    /// when its leadership was last confirmed.
+    #[must_use]
+    pub fn safe_time(&self) -> Option<Time> {
+        match self.role {
+            Role::Leader => self.leader_state.confirmed_at.filter(|_| self.has_committed_in_term()),
+            _ => self.safe_time,
+        }
+    }
+
+    /// Whether the node may campaign. A removed voter may until its removal commits, because it
+    /// might have the only up-to-date log.
+    #[must_use]
+    pub fn is_promotable(&self) -> bool {
+        let committed = self.memberships.partition_point(|(from, _)| *from <= self.commit);
+        let mut candidates = self.memberships[committed.saturating_sub(1)..].iter();
+        candidates.any(|(_, members)| {
+            members.is_voter(self.id) && members.replica_of(self.id) == self.replica
+        })
+    }
+
+    pub(crate) fn has_bug(&self, bug: Bug) -> bool {
+        self.config.bugs.has(bug)
+    }
+}

@@ -1,0 +1,470 @@
+//! Data loss and readmission.
+
+use super::Numbers;
+use super::net::{TestMessage, TestNetwork, entry_id, ids};
+use crate::{Body, Durable, Index, RaftError, RaftEvent, ReplicaId, Role, Timer, Write};
+use shardlab_base::{Duration, NodeId, Rng};
+
+fn three_node_cluster(entries: u32) -> TestNetwork {
+    let mut net = TestNetwork::new(3);
+    net.elect(0);
+    for number in 0..entries {
+        net.propose(0, number).expect("it leads");
+        net.deliver_all();
+    }
+    net.heartbeat(0);
+    net
+}
+
+fn run_heartbeats(net: &mut TestNetwork, count: u32) {
+    for _ in 0..count {
+        net.advance_time(Duration::millis(30));
+        net.heartbeat(0);
+    }
+}
+
+fn wipe(net: &mut TestNetwork, node: u32) {
+    net.crash(node);
+    net.nodes[node as usize].durable = Durable::blank();
+    net.start(node);
+}
+
+#[test]
+fn wiped_node_is_readmitted() {
+    let mut net = three_node_cluster(5);
+    wipe(&mut net, 2);
+    assert!(net.node(2).needs_readmission() && !net.node(2).is_promotable());
+    run_heartbeats(&mut net, 8);
+    let members = net.node(0).members().clone();
+    assert_eq!(members.voters, ids(&[0, 1, 2]));
+    assert_eq!(members.replica_of(NodeId(2)), net.node(2).replica());
+    assert_ne!(net.node(2).replica(), ReplicaId::FIRST);
+    assert!(!net.node(2).needs_readmission() && net.node(2).is_promotable());
+    assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+    let learner = |note: &(u32, RaftEvent<Numbers>)| matches!(&note.1, RaftEvent::Members { members, .. } if members.learners == ids(&[2]));
+    assert!(net.events.iter().any(learner), "it learns before it votes");
+    // It stays that replica through a restart.
+    net.restart(2);
+    assert!(!net.node(2).needs_readmission());
+}
+
+#[test]
+fn wiped_node_is_excluded_from_quorums() {
+    let mut net = three_node_cluster(3);
+    net.isolate(1);
+    wipe(&mut net, 2);
+    net.propose(0, 9).expect("it leads");
+    let commit = net.commit(0);
+    run_heartbeats(&mut net, 2);
+    assert_eq!(net.commit(0), commit, "one of three is no majority, whatever node 2 stores");
+    // Node 1 campaigns; only node 2 could vote, and must not.
+    net.crash(0);
+    net.heal();
+    net.drop_all();
+    for _ in 0..5 {
+        net.advance_time(Duration::millis(400));
+        net.step(1, crate::Node::campaign);
+        net.deliver_all();
+    }
+    assert_ne!(net.role(1), Role::Leader);
+    // With the old leader back, two intact replicas can readmit node 2.
+    net.start(0);
+    net.elect(0);
+    run_heartbeats(&mut net, 8);
+    assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]));
+    assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+}
+
+#[test]
+fn leader_detects_lying_disk() {
+    let mut net = three_node_cluster(6);
+    // The disk silently loses three entries that it reported durable.
+    net.crash(2);
+    net.nodes[2].durable.log.truncate(Index(4));
+    net.start(2);
+    assert!(!net.node(2).needs_readmission(), "it cannot know");
+    net.propose(0, 9).expect("it leads");
+    let before = net.delivered;
+    net.deliver_all();
+    assert!(net.delivered - before < 30, "{} messages", net.delivered - before);
+    let data_lost = |note: &(u32, RaftEvent<Numbers>)| {
+        matches!(note, (0, RaftEvent::FollowerLostData { node: NodeId(2), .. }))
+    };
+    assert!(net.events.iter().any(data_lost));
+    assert!(net.node(2).needs_readmission());
+    run_heartbeats(&mut net, 8);
+    assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]));
+    assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+}
+
+#[test]
+fn data_loss_notice_is_resent() {
+    let mut net = three_node_cluster(6);
+    net.crash(2);
+    net.nodes[2].durable.log.truncate(Index(4));
+    net.start(2);
+    net.propose(0, 9).expect("it leads");
+    while let Some((from, to, message)) = net.in_flight.pop_front() {
+        if !matches!(message.body, Body::DataLost) {
+            net.deliver_message(from, to, message);
+        }
+    }
+    assert!(!net.node(2).needs_readmission());
+    run_heartbeats(&mut net, 10);
+    assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]));
+    assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+}
+
+#[test]
+fn replies_from_old_replica_are_ignored() {
+    let mut net = three_node_cluster(4);
+    let last = net.last(0).index;
+    wipe(&mut net, 2);
+    run_heartbeats(&mut net, 1);
+    let replica = net.node(2).replica();
+    net.inject(2, 0, 1, Body::Appended { upto: last });
+    net.inject(2, 0, 1, Body::HeartbeatReply { round: 1 });
+    let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
+    assert_eq!(peer.map(|(_, progress)| progress.replica), Some(replica));
+    run_heartbeats(&mut net, 8);
+    assert_eq!(net.node(0).members().replica_of(NodeId(2)), replica);
+}
+
+#[test]
+fn stale_rejection_is_not_data_loss() {
+    let mut net = three_node_cluster(4);
+    net.inject(2, 0, 1, Body::Rejected { prev: Index(3), hint: entry_id(1, 1), acked: false });
+    net.deliver_all();
+    let data_lost =
+        |note: &(u32, RaftEvent<Numbers>)| matches!(note.1, RaftEvent::FollowerLostData { .. });
+    assert!(!net.events.iter().any(data_lost));
+}
+
+#[test]
+fn corruption_covered_by_snapshot_is_harmless() {
+    let mut net = three_node_cluster(20);
+    let applied = net.node(2).applied();
+    net.step(2, |node, ctx| node.compact(applied, alloc::vec![1], ctx));
+    net.propose(0, 99).expect("it leads");
+    net.deliver_all();
+    let base = net.nodes[2].durable.log.base().index;
+    assert!(base < applied, "entries are kept before the snapshot");
+    net.crash(2);
+    net.nodes[2].durable.corruption.entries.push(base.next());
+    net.start(2);
+    assert!(!net.node(2).needs_readmission());
+    assert_eq!(net.last(2), net.last(0), "what stands behind the snapshot is whole");
+    assert_eq!(net.nodes[2].durable.log, *net.node(2).log());
+    net.propose(0, 100).expect("it leads");
+    net.deliver_all();
+    assert_eq!(net.nodes[2].durable.log, *net.node(2).log());
+    assert_eq!(net.nodes[2].durable.log.last(), net.last(0));
+}
+
+#[test]
+fn recovery_reconciles_memory_and_disk() {
+    let mut rng = Rng::derive(11, 4);
+    let (mut lost, mut intact) = (0, 0);
+    for _ in 0..2_000 {
+        let mut net = three_node_cluster(rng.between(1, 12) as u32);
+        if rng.bernoulli(500_000) {
+            let applied = Index(rng.between(1, net.node(2).applied().0));
+            net.step(2, |node, ctx| node.compact(applied, alloc::vec![1], ctx));
+            net.propose(0, 50).expect("it leads");
+            net.deliver_all();
+        }
+        net.crash(2);
+        let before = net.nodes[2].durable.clone();
+        for _ in 0..rng.below(3) {
+            net.nodes[2].durable.corrupt(&mut rng);
+        }
+        let corruption = net.nodes[2].durable.corruption.clone();
+        net.start(2);
+        let disk = &net.nodes[2].durable;
+        assert_eq!(disk.log, *net.node(2).log(), "{corruption:?}");
+        assert_eq!(disk.hard_state.term, net.node(2).term());
+        assert_eq!(disk.replica, Some(net.node(2).replica()));
+        assert_eq!(disk.corruption, super::super::disk::Corruption::default());
+        if net.node(2).needs_readmission() {
+            lost += 1;
+        } else {
+            assert!(
+                disk.covers(before.log.last()) && disk.hard_state == before.hard_state,
+                "{corruption:?}"
+            );
+            intact += 1;
+        }
+        run_heartbeats(&mut net, 8);
+        assert_eq!(net.last(2), net.last(0), "{corruption:?}");
+        assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]), "{corruption:?}");
+    }
+    assert!(lost > 200 && intact > 200, "{lost} {intact}");
+}
+
+#[test]
+fn any_subset_of_inflight_writes_may_survive() {
+    let mut rng = Rng::derive(12, 4);
+    let mut several = 0;
+    for round in 0..2_000 {
+        let mut net = TestNetwork::from_logs(&[&[1, 1, 3], &[1, 1, 2, 2], &[1, 1]], |_| {});
+        net.stall_writes(1);
+        net.elect(0);
+        // Persist the vote and some of the overwrites while more arrive.
+        for number in 0..2 + rng.below(6) as u32 {
+            if number < 2 || rng.below(3) == 0 {
+                net.complete_write(1);
+                net.deliver_all();
+            }
+            net.heartbeat(0);
+            net.propose(0, number).expect("it leads");
+            net.deliver_all();
+        }
+        let acked = net.nodes[1].durable.clone();
+        let writes: alloc::vec::Vec<Write<Numbers>> = net.take_writes(1);
+        several += u32::from(writes.len() > 1);
+        net.crash(1);
+        for write in writes {
+            match rng.below(3) {
+                0 => write.apply(&mut net.nodes[1].durable),
+                1 => {
+                    if let Some(left) = write.tear(&mut rng) {
+                        left.apply(&mut net.nodes[1].durable);
+                    }
+                }
+                _ => {}
+            }
+        }
+        net.nodes[1].unstall_disk();
+        net.start(1);
+        assert!(!net.node(1).needs_readmission(), "nothing that was acknowledged is missing");
+        assert!(net.node(1).term() >= acked.hard_state.term);
+        assert_eq!(net.nodes[1].durable.log, *net.node(1).log(), "{round}");
+        run_heartbeats(&mut net, 4);
+        assert_eq!(net.terms(1), net.terms(0), "{round}");
+    }
+    assert!(several > 500, "{several}");
+}
+
+#[test]
+fn wiped_new_voter_does_not_block_joint_change() {
+    let mut net = TestNetwork::new(5);
+    net.elect(0);
+    net.propose(0, 7).expect("it leads");
+    net.deliver_all();
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 4]), &[], ctx)).expect("it leads");
+    net.deliver_all();
+    net.heartbeat(0);
+    assert_eq!(net.node(0).members().voters, ids(&[0, 1, 4]));
+    wipe(&mut net, 2);
+    wipe(&mut net, 3);
+    // Bypass the catch-up phase.
+    let changes = net.node(0).members().changes_to(&ids(&[0, 2, 3]), &[]);
+    net.step(0, |node, ctx| node.propose_membership_change(&changes, true, ctx)).expect("it leads");
+    net.deliver_all();
+    assert!(net.node(0).members().is_joint(), "two of the three new ones do not count yet");
+    run_heartbeats(&mut net, 8);
+    let members = net.node(0).members().clone();
+    assert!(!members.is_joint());
+    assert_eq!(members.voters, ids(&[0, 2, 3]));
+    assert_eq!(members.replica_of(NodeId(3)), net.node(3).replica());
+    assert_eq!(net.nodes[3].applied, net.nodes[0].applied);
+    // An outgoing voter's replica id cannot be replaced.
+    let joint =
+        members.enter_joint(&[crate::membership::MembershipChange::Remove(NodeId(0))], true);
+    let joint = joint.expect("two are left");
+    assert_eq!(joint.with_incoming_replica(NodeId(2), ReplicaId(5)), None);
+    assert_eq!(joint.replica_of(NodeId(2)), net.node(2).replica());
+}
+
+#[test]
+fn outgoing_voter_keeps_replica_id() {
+    let mut net = three_node_cluster(2);
+    wipe(&mut net, 2);
+    run_heartbeats(&mut net, 8);
+    let replica = net.node(2).replica();
+    let members = net.node(0).members().clone();
+    let joint = members.enter_joint(
+        &[
+            crate::membership::MembershipChange::Remove(NodeId(2)),
+            crate::membership::MembershipChange::Voter(NodeId(5)),
+        ],
+        true,
+    );
+    let joint = joint.expect("others are left");
+    assert!(joint.outgoing.contains(&NodeId(2)));
+    assert_eq!(joint.replica_of(NodeId(2)), replica);
+}
+
+#[test]
+fn messages_to_old_replica_are_ignored() {
+    let mut net = TestNetwork::with_config(3, |config| config.retained_entries = 0);
+    net.elect(0);
+    for number in 0..4 {
+        net.propose(0, number).expect("it leads");
+        net.deliver_all();
+    }
+    net.compact(0);
+    net.propose(0, 8).expect("it leads");
+    net.deliver_all();
+    let old_replica = ReplicaId::FIRST;
+    let (term, last) = (net.node(0).term(), net.last(0));
+    let snapshot = net.node(0).snapshot.clone().expect("it was made");
+    let (entry, last_included) = (net.node(0).log().slice(Index(6), 100), snapshot.last_included);
+    wipe(&mut net, 2);
+    let late = [
+        Body::Heartbeat { commit: last, round: 0, timestamp: net.now },
+        Body::Append {
+            prev: entry_id(0, 0),
+            entries: entry.clone(),
+            commit: last.index,
+            acked: false,
+        },
+        Body::Append { prev: last, entries: entry, commit: last.index, acked: true },
+        Body::InstallSnapshot { last_included, offset: 0, bytes: 9, snapshot: Some(snapshot) },
+        Body::DataLost,
+        Body::TimeoutNow,
+    ];
+    let replica = net.node(2).replica();
+    for body in late {
+        let message = TestMessage { term, replica: old_replica, to: old_replica, body };
+        net.deliver_message(0, 2, message);
+        assert_eq!((net.last(2), net.commit(2)), (entry_id(0, 0), 0));
+        assert_eq!((net.node(2).safe_time(), net.node(2).replica()), (None, replica));
+        assert_eq!(net.role(2), Role::Follower);
+        assert!(net.in_flight.is_empty(), "there is nothing to answer");
+    }
+    // The leader learns the new id from heartbeat replies.
+    run_heartbeats(&mut net, 8);
+    assert_eq!(net.node(0).members().replica_of(NodeId(2)), replica);
+    assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+}
+
+#[test]
+fn new_replica_id_is_durable_before_use() {
+    let mut net = three_node_cluster(5);
+    net.crash(2);
+    net.nodes[2].durable.corruption.entries.push(Index(3));
+    net.stall_writes(2);
+    net.start(2);
+    let replica = net.node(2).replica();
+    net.propose(0, 9).expect("it leads");
+    run_heartbeats(&mut net, 3);
+    assert!(net.node(2).log().last().index > Index(0));
+    let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
+    assert_eq!(peer.map(|(_, progress)| progress.replica), Some(ReplicaId::FIRST));
+    let writes = net.take_writes(2);
+    assert!(matches!(writes.as_slice(), [Write::Reset(_)]), "{writes:?}");
+    let mut rng = Rng::derive(3, 4);
+    assert!(writes.into_iter().all(|write| write.tear(&mut rng).is_none()));
+    // The next recovery finds the same corruption and picks another id.
+    net.crash(2);
+    net.start(2);
+    assert!(net.node(2).needs_readmission());
+    assert_ne!(net.node(2).replica(), replica);
+    net.resume_writes(2);
+    run_heartbeats(&mut net, 8);
+    assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]));
+    assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica());
+    assert_eq!(net.nodes[2].durable.log, *net.node(2).log());
+    assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+}
+
+#[test]
+fn crash_before_new_id_is_durable_does_not_hide_loss() {
+    let mut net = three_node_cluster(6);
+    net.crash(2);
+    net.nodes[2].durable.log.truncate(Index(4));
+    net.start(2);
+    net.stall_writes(2);
+    net.propose(0, 9).expect("it leads");
+    run_heartbeats(&mut net, 2);
+    assert!(net.node(2).needs_readmission(), "it was told");
+    let data_lost = |net: &TestNetwork| {
+        let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
+        peer.map(|(_, progress)| (progress.replica, progress.data_lost))
+    };
+    assert_eq!(data_lost(&net), Some((ReplicaId::FIRST, true)), "nobody has heard the new name");
+    net.crash(2);
+    net.nodes[2].unstall_disk();
+    net.start(2);
+    assert!(!net.node(2).needs_readmission());
+    assert_eq!(data_lost(&net), Some((ReplicaId::FIRST, true)));
+    run_heartbeats(&mut net, 8);
+    assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica());
+    assert_ne!(net.node(2).replica(), ReplicaId::FIRST);
+    assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+}
+
+#[test]
+fn follower_with_data_loss_confirms_nothing() {
+    let mut net = three_node_cluster(6);
+    net.isolate(1);
+    net.crash(2);
+    net.nodes[2].durable.log.truncate(Index(4));
+    net.start(2);
+    net.stall_writes(2);
+    net.propose(0, 9).expect("it leads");
+    net.deliver_all();
+    net.read(0, 1, false);
+    run_heartbeats(&mut net, 1);
+    assert_eq!(net.nodes[0].reads, []);
+    let refused = net.step(0, |node, ctx| node.transfer(NodeId(2), ctx));
+    assert_eq!(refused, Err(RaftError::NotVoter));
+    net.fire_timer(0, Timer::CheckQuorum);
+    net.deliver_all();
+    net.fire_timer(0, Timer::CheckQuorum);
+    assert_eq!(net.role(0), Role::Follower, "one of three hears itself alone");
+}
+
+/// The leader's match index describes the old replica, while a stale leader has given the new one
+/// different entries at those indexes.
+#[test]
+fn heartbeat_to_old_replica_commits_nothing() {
+    let mut net = TestNetwork::with_config(3, |config| config.check_quorum = false);
+    net.elect(0);
+    net.propose(0, 1).expect("it leads");
+    net.deliver_all();
+    net.partition(&[0], &[1, 2]);
+    net.elect(1);
+    net.propose(1, 7).expect("it leads");
+    net.deliver_all();
+    net.heartbeat(1);
+    let committed = net.last(1);
+    assert_eq!(net.commit(2), committed.index.0);
+    for number in 8..12 {
+        net.propose(0, number).expect("nobody has told it that it leads no more");
+    }
+    net.heal();
+    net.isolate(1);
+    wipe(&mut net, 2);
+    run_heartbeats(&mut net, 3);
+    let theirs = |net: &TestNetwork| net.node(2).log().term(committed.index);
+    assert!(theirs(&net).is_some_and(|term| term < committed.term));
+    net.heal();
+    net.drop_all();
+    net.fire_timer(1, crate::Timer::Heartbeat);
+    net.deliver(1, 2);
+    assert!(net.commit(2) < committed.index.0, "another entry is committed there");
+    net.deliver_all();
+    run_heartbeats(&mut net, 8);
+    assert_eq!(theirs(&net), Some(committed.term));
+    assert_eq!(net.nodes[2].applied, net.nodes[1].applied);
+}
+
+#[test]
+fn wiped_node_with_higher_term_is_readmitted() {
+    let mut net = three_node_cluster(3);
+    wipe(&mut net, 2);
+    // A long-isolated node campaigns with a high term.
+    net.inject(1, 2, 9, Body::RequestVote { pre: false, last: entry_id(0, 0), forced: false });
+    net.drop_all();
+    assert_eq!((net.term(2), net.term(0)), (9, 1));
+    run_heartbeats(&mut net, 1);
+    assert_eq!((net.role(0), net.term(0)), (Role::Follower, 9), "it takes nothing of term 1");
+    net.advance_time(Duration::seconds(1));
+    net.elect(0);
+    run_heartbeats(&mut net, 8);
+    assert_eq!(net.node(0).members().replica_of(NodeId(2)), net.node(2).replica());
+    assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]));
+    assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
+}

@@ -1,0 +1,246 @@
+//! Pre-vote and check-quorum.
+
+use super::net::{TestNetwork, entry_id};
+use crate::{Body, Index, Role, Timer};
+use shardlab_base::{Duration, NodeId};
+
+/// A lagging node times out while isolated, then rejoins.
+fn rejoin_after_partition(pre_vote: bool, check_quorum: bool) -> (TestNetwork, u32) {
+    let mut net = TestNetwork::with_config(3, |config| {
+        config.pre_vote = pre_vote;
+        config.check_quorum = check_quorum;
+    });
+    net.elect(0);
+    net.isolate(2);
+    net.propose(0, 1).expect("it leads");
+    net.deliver_all();
+    for _ in 0..3 {
+        net.expire_election_timer(2);
+    }
+    let isolated_term = net.term(2);
+    net.heal();
+    net.heartbeat(0);
+    (net, isolated_term)
+}
+
+#[test]
+fn pre_vote_and_check_quorum_matrix() {
+    // With pre-vote, the node rejoins in the old term.
+    for check_quorum in [false, true] {
+        let (net, isolated_term) = rejoin_after_partition(true, check_quorum);
+        assert_eq!((isolated_term, net.term(0), net.leaders()), (1, 1, [0].to_vec()));
+    }
+    // Without it, the higher term deposes the leader.
+    for check_quorum in [false, true] {
+        let (mut net, isolated_term) = rejoin_after_partition(false, check_quorum);
+        assert_eq!((isolated_term, net.term(0), net.role(0)), (4, 4, Role::Follower));
+        net.elect(1);
+        assert_eq!(net.leaders(), [1]);
+        net.heartbeat(1);
+        assert_eq!(net.last(2), net.last(1));
+    }
+    // With check-quorum, nodes with an active leader ignore vote requests.
+    for pre_vote in [false, true] {
+        for check_quorum in [false, true] {
+            let mut net = TestNetwork::with_config(3, |config| {
+                config.pre_vote = pre_vote;
+                config.check_quorum = check_quorum;
+            });
+            net.elect(0);
+            net.heartbeat(0);
+            net.isolate(2);
+            net.expire_election_timer(2);
+            net.heal();
+            net.fire_timer(0, Timer::Heartbeat);
+            net.deliver(0, 1);
+            net.drop_all();
+            let term = net.term(2) + u32::from(pre_vote);
+            let body = Body::RequestVote { pre: pre_vote, last: net.last(2), forced: false };
+            net.inject(2, 1, term, body.clone());
+            net.inject(2, 0, term, body);
+            net.deliver_all();
+            // Pre-vote stops only lagging nodes; this one is up to date.
+            let disturbed = !check_quorum;
+            assert_eq!(net.term(1) > 1, disturbed, "{pre_vote} {check_quorum}");
+            assert_eq!(net.leaders() == [0], !disturbed, "{pre_vote} {check_quorum}");
+        }
+    }
+}
+
+#[test]
+fn pre_vote_changes_neither_term_nor_vote() {
+    let mut net = TestNetwork::new(3);
+    net.advance_time(Duration::seconds(1));
+    net.inject(0, 1, 1, Body::RequestVote { pre: true, last: entry_id(0, 0), forced: false });
+    assert_eq!(net.take(1, 0).map(|it| it.body), Some(Body::Vote { pre: true, granted: true }));
+    assert_eq!((net.term(1), net.node(1).vote()), (0, None));
+    // A pre-vote may be granted to several candidates.
+    net.inject(2, 1, 1, Body::RequestVote { pre: true, last: entry_id(0, 0), forced: false });
+    assert_eq!(net.take(1, 2).map(|it| it.body), Some(Body::Vote { pre: true, granted: true }));
+    assert_eq!(net.nodes[1].durable.hard_state, crate::HardState::default());
+}
+
+#[test]
+fn pre_vote_is_ignored_while_leader_is_active() {
+    let mut net = TestNetwork::new(3);
+    net.elect(0);
+    net.heartbeat(0);
+    let request_pre_vote = |net: &mut TestNetwork| {
+        let body = Body::RequestVote { pre: true, last: net.last(2), forced: false };
+        net.inject(2, 1, 2, body);
+        net.take(1, 2).map(|it| it.body)
+    };
+    assert_eq!(request_pre_vote(&mut net), None, "it hears its leader");
+    net.advance_time(Duration::millis(149));
+    assert_eq!(request_pre_vote(&mut net), None);
+    net.advance_time(Duration::millis(1));
+    assert_eq!(request_pre_vote(&mut net), Some(Body::Vote { pre: true, granted: true }));
+}
+
+#[test]
+fn stale_pre_vote_learns_higher_term() {
+    let mut net = TestNetwork::from_logs(&[&[1, 3], &[1], &[1, 3]], |_| {});
+    // Node 1 is behind in log and term; it must not ask in vain for ever.
+    net.expire_election_timer(1);
+    net.deliver_all();
+    assert_eq!(net.role(1), Role::Follower);
+    assert_eq!(net.term(1), 3, "it has learned the term");
+    net.elect(0);
+    net.heartbeat(0);
+    assert_eq!(net.last(1), net.last(0));
+}
+
+#[test]
+fn split_pre_vote_resolves() {
+    let mut net = TestNetwork::new(4);
+    net.advance_time(Duration::seconds(1));
+    net.fire_timer(0, Timer::Election);
+    net.fire_timer(1, Timer::Election);
+    net.deliver_all();
+    // Both win the pre-vote; at most one wins the election.
+    assert!(net.leaders().len() <= 1);
+    net.elect(2);
+    assert_eq!(net.leaders(), [2]);
+}
+
+#[test]
+fn pre_candidate_has_no_leader() {
+    let mut net = TestNetwork::new(3);
+    net.elect(0);
+    assert_eq!(net.node(1).leader(), Some(NodeId(0)));
+    net.expire_election_timer(1);
+    assert_eq!((net.role(1), net.node(1).leader()), (Role::PreCandidate, None));
+    // Two pre-candidates can replace a crashed leader.
+    net.crash(0);
+    net.deliver_all();
+    net.expire_election_timer(2);
+    net.deliver_all();
+    assert_eq!(net.leaders().len(), 1);
+}
+
+#[test]
+fn mixed_pre_vote_cluster_elects() {
+    for pre_vote in [[true, false, false], [true, true, false], [false, true, true]] {
+        let count = core::cell::Cell::new(0);
+        let mut net = TestNetwork::with_config(3, |config| {
+            config.pre_vote = pre_vote[count.get()];
+            count.set(count.get() + 1);
+        });
+        for node in [0, 1, 2] {
+            net.elect(node);
+            net.heartbeat(node);
+        }
+        // A node that raised its term in isolation recovers on first contact.
+        net.isolate(2);
+        for _ in 0..3 {
+            net.expire_election_timer(2);
+        }
+        net.elect(0);
+        net.heal();
+        net.heartbeat(0);
+        net.deliver_all();
+        if net.leaders().is_empty() {
+            net.elect(0);
+        }
+        net.heartbeat(net.leaders()[0]);
+        assert_eq!(net.term(0), net.term(2));
+        assert_eq!(net.leaders().len(), 1);
+    }
+}
+
+#[test]
+fn a_leader_steps_down_without_a_majority_and_stays_with_one() {
+    for quorum in [true, false] {
+        let mut net = TestNetwork::new(5);
+        net.elect(0);
+        net.fire_timer(0, Timer::CheckQuorum);
+        assert_eq!(net.role(0), Role::Leader, "it has just been elected");
+        let silent: &[u32] = if quorum { &[3, 4] } else { &[2, 3, 4] };
+        net.partition(&[0, 1], silent);
+        if quorum {
+            net.partition(&[2], silent);
+        }
+        net.heartbeat(0);
+        net.fire_timer(0, Timer::CheckQuorum);
+        assert_eq!(net.role(0) == Role::Leader, quorum);
+    }
+}
+
+#[test]
+fn a_stuck_candidate_of_a_higher_term_is_freed() {
+    for pre_vote in [false, true] {
+        let mut net = TestNetwork::with_config(3, |config| config.pre_vote = pre_vote);
+        net.elect(0);
+        net.propose(0, 1).expect("it leads");
+        net.deliver_all();
+        // Node 2 has a higher term, but leader stickiness blocks its vote requests.
+        let hard = crate::HardState { term: crate::Term(6), vote: None };
+        net.nodes[2].durable.hard_state = hard;
+        net.restart(2);
+        net.heartbeat(0);
+        assert_eq!(net.term(0), 6, "its answer to the leader says so");
+        assert_eq!(net.role(0), Role::Follower);
+        net.elect(0);
+        net.heartbeat(0);
+        assert_eq!((net.role(2), net.term(2)), (Role::Follower, 7));
+        assert_eq!(net.commit(2), net.commit(0));
+    }
+}
+
+#[test]
+fn non_promotable_node_still_votes() {
+    let mut net = TestNetwork::new(2);
+    // A node with an empty membership is asked to vote.
+    net.nodes[1].durable = crate::Durable::default();
+    let config = crate::Config::default();
+    let non_member = net.add(7, config, crate::Durable::default());
+    net.start(non_member);
+    net.advance_time(Duration::seconds(1));
+    assert!(!net.node(non_member).is_promotable());
+    net.inject(
+        0,
+        non_member,
+        3,
+        Body::RequestVote { pre: false, last: entry_id(0, 0), forced: false },
+    );
+    let vote = net.take(non_member, 0).map(|it| it.body);
+    assert_eq!(vote, Some(Body::Vote { pre: false, granted: true }));
+}
+
+#[test]
+fn heartbeats_do_not_commit_what_a_node_does_not_hold() {
+    let mut net = TestNetwork::new(3);
+    net.elect(0);
+    net.isolate(2);
+    for number in 0..5 {
+        net.propose(0, number).expect("it leads");
+    }
+    net.deliver_all();
+    net.heal();
+    net.fire_timer(0, Timer::Heartbeat);
+    let heartbeat = net.between(0, 2)[0].body.clone();
+    assert!(
+        matches!(heartbeat, Body::Heartbeat { commit: crate::EntryId { index: Index(1), .. }, .. }),
+        "{heartbeat:?}"
+    );
+}

@@ -1,0 +1,157 @@
+//! Invariants shared by all key-value stores.
+
+use super::metrics::{ClientMetrics, NO_CHECKED_READS};
+use crate::metric::CommonMetrics;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ClientInvariant {
+    /// Every key has a running owner and every operation an answer.
+    Available,
+    /// No acknowledged write is lost.
+    Durable,
+    /// Every key is fully replicated at the end of the run.
+    Replicated,
+    /// No read misses a write that was acknowledged before it began.
+    Fresh,
+    /// The history is linearizable. Checked separately, after the run.
+    Linearizable,
+}
+
+/// The metrics of one cluster on which a `ClientInvariant` is evaluated.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientObservations<'p> {
+    pub common: &'p CommonMetrics,
+    pub client: &'p ClientMetrics,
+    /// Target replication factor.
+    pub replicas: usize,
+}
+
+impl ClientInvariant {
+    #[must_use]
+    pub fn from_keyword(keyword: &str) -> Option<Self> {
+        Some(match keyword {
+            "available" => Self::Available,
+            "durable" => Self::Durable,
+            "replicated" => Self::Replicated,
+            "fresh" => Self::Fresh,
+            "linearizable" => Self::Linearizable,
+            _ => return None,
+        })
+    }
+
+    #[must_use]
+    pub fn is_checked_at_end(self) -> bool {
+        matches!(self, Self::Replicated | Self::Linearizable)
+    }
+
+    #[must_use]
+    pub fn requires_operations(self) -> bool {
+        // Durability also applies to preloaded keys.
+        matches!(self, Self::Available | Self::Fresh | Self::Linearizable)
+    }
+
+    #[must_use]
+    pub fn holds(self, cluster: &ClientObservations<'_>) -> bool {
+        match self {
+            Self::Available => {
+                cluster.common.ledger.unavailable() == 0
+                    && cluster.client.failed == 0
+                    && cluster.client.rejected == 0
+            }
+            Self::Durable => cluster.common.ledger.lost() == 0,
+            Self::Replicated => cluster.common.ledger.under_replicated(cluster.replicas) == 0,
+            Self::Fresh => cluster.client.stale_reads == 0,
+            // Decided by the history checker.
+            Self::Linearizable => true,
+        }
+    }
+
+    /// The reason why the run has not exercised the invariant, if it has not.
+    #[must_use]
+    pub fn vacuous_reason(self, cluster: &ClientObservations<'_>) -> Option<&'static str> {
+        let ledger = &cluster.common.ledger;
+        let (reason, exercised) = match self {
+            Self::Available => (
+                "there was no key, and nobody asked for one",
+                ledger.keys() > 0 || cluster.client.answered_count() + cluster.client.failed > 0,
+            ),
+            Self::Durable if cluster.client.writes > 0 && !ledger.has_acknowledged() => (
+                "no write came to any node of the store",
+                // A write that correctly went unacknowledged also exercises the invariant.
+                cluster.client.write_reached_store || cluster.client.answered_count() > 0,
+            ),
+            Self::Durable => ("there was no key, and nobody wrote one", ledger.has_acknowledged()),
+            Self::Replicated => ("there is no key", ledger.keys() > 0),
+            Self::Fresh => (NO_CHECKED_READS, cluster.client.checked_reads > 0),
+            Self::Linearizable => return None,
+        };
+        (!exercised).then_some(reason)
+    }
+
+    /// Describes the observations behind the verdict.
+    #[must_use]
+    pub fn describe(self, clusters: &[ClientObservations<'_>]) -> String {
+        let sum = |f: fn(&ClientObservations<'_>) -> u64| -> u64 { clusters.iter().map(f).sum() };
+        match self {
+            Self::Available => {
+                let (peak, failed) = (
+                    sum(|cluster| cluster.common.ledger.peak_unavailable()),
+                    sum(|cluster| cluster.client.failed),
+                );
+                let text = format!(
+                    "{} unavailable at worst, {} failed",
+                    pluralize(peak, "key"),
+                    pluralize(failed, "operation")
+                );
+                match sum(|cluster| cluster.client.rejected) {
+                    0 => text,
+                    count => format!("{text}, {count} could not begin"),
+                }
+            }
+            Self::Durable => {
+                let now = sum(|cluster| cluster.common.ledger.lost());
+                // A lost key may have been rewritten since.
+                let lost_earlier =
+                    clusters.iter().any(|cluster| cluster.common.first_lost_seq.is_some());
+                match (now, lost_earlier) {
+                    (0, true) => String::from("no keys lost now, but some before"),
+                    (now, _) => format!("{} lost", pluralize(now, "key")),
+                }
+            }
+            Self::Replicated => {
+                format!(
+                    "{} short of copies",
+                    pluralize(
+                        sum(|cluster| cluster.common.ledger.under_replicated(cluster.replicas)),
+                        "key"
+                    )
+                )
+            }
+            Self::Fresh => pluralize(sum(|cluster| cluster.client.stale_reads), "wrong read"),
+            // Reported by the history checker.
+            Self::Linearizable => String::new(),
+        }
+    }
+
+    /// Sorted sequence numbers of the events that support the verdict.
+    #[must_use]
+    pub fn evidence(self, clusters: &[ClientObservations<'_>]) -> Vec<u32> {
+        let events = clusters.iter().flat_map(|cluster| match self {
+            Self::Available => [
+                cluster.common.first_unavailable_seq,
+                cluster.client.first_failed_seq.or(cluster.client.first_rejected_seq),
+            ],
+            Self::Durable => [cluster.common.first_lost_seq, None],
+            Self::Replicated => [cluster.common.last_rebalance_seq, None],
+            Self::Fresh => [cluster.client.first_stale_read_seq, None],
+            Self::Linearizable => [None, None],
+        });
+        let mut events: Vec<u32> = events.flatten().collect();
+        events.sort();
+        events
+    }
+}

@@ -1,0 +1,395 @@
+//! Client metrics: operation counts, latency and staleness.
+
+use super::pending_deletes::PendingDeletes;
+use super::{ClientEvent, Invocation, OpKind, Outcome, ScanRows};
+use crate::metric::ledger::LatestAck;
+use crate::metric::write_history::WriteHistory;
+use crate::metric::{CommonMetrics, Histogram};
+use alloc::collections::BTreeMap;
+use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_storage::{Item, Key, Value};
+
+#[derive(Clone, Debug)]
+struct PendingOp {
+    started_at: Time,
+    queue_time: Duration,
+    verb: OpKind,
+    is_delete: bool,
+    is_historical: bool,
+    key: Key,
+    /// The key's newest acknowledged write when the operation started.
+    newest: Option<LatestAck>,
+}
+
+#[derive(Clone, Debug)]
+pub struct CompletedOp {
+    pub key: Key,
+    pub verb: OpKind,
+    /// Includes queue time; zero for a rejected operation.
+    pub latency: Duration,
+    /// False if the operation failed or was rejected.
+    pub is_answered: bool,
+}
+
+/// Metrics of all clients of one cluster.
+#[derive(Clone, Debug, Default)]
+pub struct ClientMetrics {
+    /// Latency of answered operations, including queue time.
+    pub latency: Histogram,
+    /// Operations that got no answer in time or were rolled back, and reads that were refused.
+    pub failed: u64,
+    /// Operations that their client dropped before starting them.
+    pub rejected: u64,
+    pub first_rejected_seq: Option<u32>,
+    /// Writes invoked.
+    pub writes: u64,
+    /// A storage node received a message from a client that had a write in flight.
+    pub write_reached_store: bool,
+    /// Reads that could have missed a write: one of their key was acknowledged before they began.
+    pub checked_reads: u64,
+    /// Reads that missed a write acknowledged before they began.
+    pub stale_reads: u64,
+    pub first_stale_read_seq: Option<u32>,
+    pub first_failed_seq: Option<u32>,
+    pub redirects: u64,
+    pub retries: u64,
+    /// Latency of answered reads, excluding queue time.
+    pub read_latency: Histogram,
+    /// Time from the overwrite of the returned value to the start of the read; zero for a fresh
+    /// read.
+    pub staleness: Histogram,
+    /// Invocation time of the first operation.
+    started_at: Option<Time>,
+    overwritten: WriteHistory,
+    pending_deletes: PendingDeletes,
+    pending: BTreeMap<(NodeId, u32), PendingOp>,
+}
+
+impl ClientMetrics {
+    /// Returns the operation that the event completes, if any.
+    pub fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        event: &ClientEvent,
+        common: &mut CommonMetrics,
+    ) -> Option<CompletedOp> {
+        match event {
+            ClientEvent::Invoked(invocation) => {
+                let Invocation { op, verb, key, value, queue_time, is_historical, .. } =
+                    &**invocation;
+                let (verb, newest) = (*verb, common.ledger.latest_ack(key));
+                self.started_at.get_or_insert(at);
+                self.writes += u64::from(!verb.is_read());
+                let is_delete = verb == OpKind::Delete || *value == Some(Value::Tombstone);
+                if is_delete {
+                    self.pending_deletes.begin(key);
+                }
+                let (key, is_historical) = (key.clone(), *is_historical);
+                let pending = PendingOp {
+                    started_at: at,
+                    queue_time: *queue_time,
+                    verb,
+                    is_delete,
+                    is_historical,
+                    key,
+                    newest,
+                };
+                self.pending.insert((node, *op), pending);
+            }
+            ClientEvent::Completed { op, outcome } => {
+                return self.record_completion((node, at, seq), *op, outcome, common);
+            }
+            ClientEvent::Redirected { .. } => self.redirects += 1,
+            ClientEvent::Retried { .. } => self.retries += 1,
+            ClientEvent::Rejected { verb, key } => {
+                self.rejected += 1;
+                self.first_rejected_seq.get_or_insert(seq);
+                common.series.bucket_mut(at).failed += 1;
+                return Some(CompletedOp {
+                    key: key.clone(),
+                    verb: *verb,
+                    latency: Duration::ZERO,
+                    is_answered: false,
+                });
+            }
+        }
+        None
+    }
+
+    /// Records that a storage node received a message from `from`.
+    pub fn record_delivery(&mut self, from: NodeId) {
+        if self.writes > 0 && !self.write_reached_store {
+            let mut pending = self.pending.iter().filter(|((node, _), _)| *node == from);
+            self.write_reached_store = pending.any(|(_, pending)| !pending.verb.is_read());
+        }
+    }
+
+    /// Forgets a crashed client's operations; its deletes become indeterminate.
+    pub fn remove_client(&mut self, client: NodeId) {
+        let pending_deletes = &mut self.pending_deletes;
+        self.pending.retain(|(node, _), pending| {
+            let is_removed = *node == client;
+            if is_removed && pending.is_delete {
+                pending_deletes.end(&pending.key, true);
+            }
+            !is_removed
+        });
+    }
+
+    fn record_completion(
+        &mut self,
+        origin: (NodeId, Time, u32),
+        op: u32,
+        outcome: &Outcome,
+        common: &mut CommonMetrics,
+    ) -> Option<CompletedOp> {
+        let (node, now, seq) = origin;
+        let pending = self.pending.remove(&(node, op))?;
+        let latency = now.since(pending.started_at) + pending.queue_time;
+        if pending.is_delete {
+            self.pending_deletes
+                .end(&pending.key, matches!(outcome, Outcome::Unknown | Outcome::Committed));
+        }
+        let mut missed = None;
+        let found = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
+        let is_checked =
+            pending.verb == OpKind::Get && pending.newest.is_some() && !pending.is_historical;
+        self.checked_reads += u64::from(is_checked && found);
+        if outcome.is_failure(pending.verb) {
+            self.failed += 1;
+            self.first_failed_seq.get_or_insert(seq);
+            common.series.bucket_mut(now).failed += 1;
+            return Some(CompletedOp {
+                key: pending.key,
+                verb: pending.verb,
+                latency,
+                is_answered: false,
+            });
+        }
+        match outcome {
+            Outcome::Written(item) => self.acknowledge(item, (pending.started_at, now), common),
+            Outcome::Found(item) => {
+                missed =
+                    self.stale_since(&pending.key, Some(item), pending.newest, pending.started_at);
+            }
+            Outcome::Absent if pending.verb == OpKind::Get => {
+                missed = self.stale_since(&pending.key, None, pending.newest, pending.started_at);
+            }
+            Outcome::Rows(rows) => missed = self.scan_stale_since(&pending, rows, common),
+            Outcome::Absent
+            | Outcome::CasMismatch(_)
+            | Outcome::Refused
+            | Outcome::Unknown
+            | Outcome::Committed
+            | Outcome::RolledBack => {}
+        }
+        // A historical read contributes to staleness, but is no violation.
+        let is_stale = missed.is_some() && !pending.is_historical;
+        if is_stale {
+            self.stale_reads += 1;
+            self.first_stale_read_seq.get_or_insert(seq);
+        }
+        if pending.verb.is_read() {
+            let staleness = missed.map_or(Duration::ZERO, |since| pending.started_at.since(since));
+            // Queue time says nothing about the read mode, so it is excluded.
+            self.read_latency.add(now.since(pending.started_at));
+            self.staleness.add(staleness);
+        }
+        self.latency.add(latency);
+        let bucket = common.series.bucket_mut(now);
+        bucket.succeeded += u32::from(!is_stale);
+        bucket.failed += u32::from(is_stale);
+        bucket.wrong_results += u32::from(is_stale);
+        bucket.latency_sum += latency.0;
+        bucket.latency_max = bucket.latency_max.max(latency.0);
+        Some(CompletedOp { key: pending.key, verb: pending.verb, latency, is_answered: true })
+    }
+
+    /// If a read that started at `at` missed a write, returns when that write was acknowledged.
+    fn stale_since(
+        &self,
+        key: &Key,
+        found: Option<&Item>,
+        newest: Option<LatestAck>,
+        at: Time,
+    ) -> Option<Time> {
+        let (newest, overwritten) = (newest?, &self.overwritten);
+        match found {
+            Some(item) => overwritten.stale_since(key, item.version, newest, at),
+            None if self.pending_deletes.may_be_absent(key)
+                || overwritten.explains_absence(key, (newest.last_write_start, at)) =>
+            {
+                None
+            }
+            None if newest.is_tombstone => overwritten.stale_since(key, newest.version, newest, at),
+            None => Some(overwritten.superseded_at(key, None, newest.version)),
+        }
+    }
+
+    /// Applies `stale_since` to every key that a scan covers, except those written during the scan.
+    fn scan_stale_since(
+        &mut self,
+        pending: &PendingOp,
+        rows: &ScanRows,
+        common: &mut CommonMetrics,
+    ) -> Option<Time> {
+        let OpKind::Scan(limit) = pending.verb else { return None };
+        let mut keys = common.ledger.keys_from(&pending.key, &|key| rows.covers(limit, key));
+        keys.retain(|key| !self.overwritten.is_written_since(key, pending.started_at));
+        let is_known = |key| common.ledger.latest_ack(key).is_some();
+        self.checked_reads += u64::from(!pending.is_historical && keys.iter().any(is_known));
+        let missed = |key| {
+            self.stale_since(key, rows.get(key), common.ledger.latest_ack(key), pending.started_at)
+        };
+        keys.iter().filter_map(missed).min()
+    }
+
+    pub fn acknowledge(
+        &mut self,
+        item: &Item,
+        (started_at, now): (Time, Time),
+        common: &mut CommonMetrics,
+    ) {
+        self.overwritten.acknowledge(item, common.ledger.latest_ack(&item.key), started_at, now);
+        common.ledger.acknowledge(item, started_at, now);
+    }
+
+    /// Sequence numbers of the events that best explain a metric.
+    #[must_use]
+    pub fn evidence(&self, name: &str, common: &CommonMetrics) -> [Option<u32>; 2] {
+        match name {
+            "available" => {
+                [common.first_unavailable_seq, self.first_failed_seq.or(self.first_rejected_seq)]
+            }
+            "not-begun" => [self.first_rejected_seq, None],
+            "failed" => [self.first_failed_seq, None],
+            "wrong" => [self.first_stale_read_seq, None],
+            _ => [None, None],
+        }
+    }
+
+    pub fn pending_as_failed(&self, now: Time) -> impl Iterator<Item = CompletedOp> {
+        self.pending.values().map(move |pending| CompletedOp {
+            key: pending.key.clone(),
+            verb: pending.verb,
+            latency: now.since(pending.started_at) + pending.queue_time,
+            is_answered: false,
+        })
+    }
+
+    /// Counts operations pending for longer than `timeout`, plus those queued behind them.
+    #[must_use]
+    pub fn overdue(
+        &self,
+        now: Time,
+        timeout: Duration,
+        queued_count: &dyn Fn(NodeId) -> u64,
+    ) -> u64 {
+        let (mut count, mut last) = (0, None);
+        for ((client, _), pending) in self.pending.iter() {
+            if now.since(pending.started_at) + pending.queue_time > timeout {
+                count += 1 + if last.replace(client) == Some(client) {
+                    0
+                } else {
+                    queued_count(*client)
+                };
+            }
+        }
+        count
+    }
+
+    #[must_use]
+    pub fn answered_count(&self) -> u64 {
+        self.latency.total()
+    }
+}
+
+/// The reason why a metric has no samples, if it has none.
+#[must_use]
+pub fn vacuous_reason<'m>(
+    name: &str,
+    clusters: &(impl Iterator<Item = &'m ClientMetrics> + Clone),
+) -> Option<&'static str> {
+    let sum = |f: fn(&ClientMetrics) -> u64| -> u64 { clusters.clone().map(f).sum() };
+    let (count, reason) = match name {
+        "latency" | "p50" | "p99" | "p999" => {
+            (sum(ClientMetrics::answered_count), "no operation was answered")
+        }
+        "available" | "failed" => (
+            sum(|m| m.answered_count() + m.failed + m.rejected),
+            "no operation was answered or failed",
+        ),
+        "wrong" => (sum(|m| m.checked_reads), NO_CHECKED_READS),
+        _ if is_read_metric(name) => (sum(|m| m.read_latency.total()), "no read was answered"),
+        _ => return None,
+    };
+    (count == 0).then_some(reason)
+}
+
+#[must_use]
+pub fn is_read_metric(name: &str) -> bool {
+    name.starts_with("read-p") || name.starts_with("staleness") || name == "messages-per-read"
+}
+
+pub const NO_CHECKED_READS: &str = "nobody read a key after a write of it was acknowledged";
+
+/// Aggregates a metric over clusters. Overdue operations count against availability.
+#[must_use]
+pub fn aggregate<'m>(
+    name: &str,
+    clusters: &(impl Iterator<Item = &'m ClientMetrics> + Clone),
+    now: Time,
+    overdue: impl Fn() -> u64,
+) -> Option<Number> {
+    let sum = |f: fn(&ClientMetrics) -> u64| -> u64 { clusters.clone().map(f).sum() };
+    let mean = |f: fn(&ClientMetrics) -> &Histogram| {
+        Number::time(clusters.clone().map(|m| f(m).mean().0).max().unwrap_or(0))
+    };
+    let quantile = |f: fn(&ClientMetrics) -> &Histogram, per_mille| {
+        Number::time(clusters.clone().map(|m| f(m).quantile(per_mille).0).max().unwrap_or(0))
+    };
+    let answered = || sum(ClientMetrics::answered_count);
+    // Latency is undefined without answers, and availability without requests.
+    let is_latency = matches!(name, "latency" | "p50" | "p99" | "p999");
+    let none_answered = answered() == 0;
+    let unanswered = || sum(|m| m.failed) + sum(|m| m.rejected) + overdue();
+    if none_answered && (is_latency || name == "available" && unanswered() == 0) {
+        return None;
+    }
+    Some(match name {
+        "operations" => Number::count(answered() + sum(|m| m.failed)),
+        "failed" => Number::count(sum(|m| m.failed)),
+        "available" => {
+            let all = answered() + unanswered();
+            Number::share(fraction_millionths(answered(), all))
+        }
+        "not-begun" => Number::count(sum(|m| m.rejected)),
+        "wrong" => Number::count(sum(|m| m.stale_reads)),
+        "latency" => mean(|m| &m.latency),
+        "p50" => quantile(|m| &m.latency, 500),
+        "p99" => quantile(|m| &m.latency, 990),
+        "p999" => quantile(|m| &m.latency, 999),
+        "read-p50" => quantile(|m| &m.read_latency, 500),
+        "read-p99" => quantile(|m| &m.read_latency, 990),
+        "read-p999" => quantile(|m| &m.read_latency, 999),
+        "staleness" => mean(|m| &m.staleness),
+        "staleness-p50" => quantile(|m| &m.staleness, 500),
+        "staleness-p99" => quantile(|m| &m.staleness, 990),
+        "staleness-p999" => quantile(|m| &m.staleness, 999),
+        "staleness-max" => quantile(|m| &m.staleness, 1_000),
+        "throughput" => {
+            let started_at =
+                clusters.clone().filter_map(|m| m.started_at).min().unwrap_or(Time::ZERO);
+            Number::rate(
+                u128::from(answered()) * 1_000_000_000_000
+                    / u128::from(now.since(started_at).0.max(1)),
+            )
+        }
+        "redirects" => Number::count(sum(|m| m.redirects)),
+        "retries" => Number::count(sum(|m| m.retries)),
+        _ => return None,
+    })
+}

@@ -1,0 +1,181 @@
+//! The store-specific part of a client.
+
+use super::workload::Workload;
+use super::{InFlightOp, NodeEvent, Op, OpKind, Outcome, Reply};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use core::fmt::Debug;
+use core::hash::Hash;
+use shardlab_base::machine::{Context, Machine};
+use shardlab_base::{Duration, NodeId, Rng, Time};
+use shardlab_storage::{Key, Value};
+
+pub type RouterContext<'t, R> = Context<'t, <R as Router>::Process>;
+pub type MessageOf<R> = <<R as Router>::Process as Machine>::Message;
+pub type TimerOf<R> = <<R as Router>::Process as Machine>::Timer;
+pub type RequestOf<R> = <<R as Router>::Process as Machine>::Request;
+
+/// Client timers, which each lab embeds in its own timer type.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientTimer {
+    /// The next operation of the workload is due.
+    Next,
+    /// The operation with this ID timed out.
+    Timeout(u32),
+}
+
+/// A scenario's request to a client.
+#[derive(Clone, Debug)]
+pub enum ClientCommand<R: Router> {
+    /// Executes a batch atomically, optionally in a specific mode.
+    Execute(R::Ops, Option<R::Mode>),
+    /// Replaces the workload; `None` stops it.
+    SetWorkload(Option<Rc<Workload>>),
+    /// The request is not meant for clients.
+    Other,
+}
+
+/// The next step for an operation after a response.
+#[derive(Clone, Debug)]
+pub enum ResponseAction<A> {
+    Complete(A),
+    /// Resends to another node, optionally after a delay.
+    Redirect(Option<Duration>),
+    RetryAfter(Duration),
+    /// Sends the next phase of the operation.
+    Continue,
+}
+
+/// A store's client protocol: picks the target node, encodes requests and interprets responses.
+///
+/// `Client` handles workloads, operation IDs, queueing, timeouts and tracing.
+pub trait Router: Clone + Debug + Sized {
+    /// The machine that embeds the client.
+    type Process: Machine<Reply = Reply, TraceEvent = NodeEvent<Self::Event>, Timer: From<ClientTimer>>;
+    /// Lab-specific trace events.
+    type Event: Clone + Debug + Hash;
+    type Config: Clone + Debug;
+    /// A single operation or an atomic batch.
+    type Ops: AsRef<[Op]> + From<[Op; 1]> + Clone + Debug;
+    /// One outcome for each operation of a batch.
+    type Outcomes: AsRef<[Outcome]>;
+    /// Per-operation override, such as a read mode.
+    type Mode: Clone + Debug;
+    /// State kept for each operation in flight.
+    type RouteState: Clone + Debug;
+
+    const MAX_IN_FLIGHT: usize;
+    /// Operations beyond this queue length are rejected.
+    const MAX_QUEUED: usize;
+    /// Timer for a resend after backoff that does not count as a retry. Requires `MAX_IN_FLIGHT ==
+    /// 1`. Without it, backoff is a shortened timeout.
+    const RESEND_TIMER: Option<TimerOf<Self>> = None;
+    /// Whether completion is traced before the reply is sent. Affects only the trace hash.
+    const TRACE_BEFORE_REPLY: bool = false;
+
+    /// Returns the router and the ID that precedes the first operation's.
+    fn boot(config: &Rc<Config<Self::Config>>, ctx: &mut RouterContext<'_, Self>) -> (Self, u32);
+
+    fn client_timer(timer: TimerOf<Self>) -> Option<ClientTimer>;
+
+    fn client_command(request: RequestOf<Self>) -> ClientCommand<Self>;
+
+    /// Substitutes a supported operation for one that the store lacks.
+    fn verb(verb: OpKind) -> OpKind {
+        verb
+    }
+
+    /// Generates a workload operation, incrementing `write_count` for each new value.
+    fn generate_op(
+        &mut self,
+        (verb, key): (OpKind, Key),
+        workload: &Workload,
+        write_count: &mut u64,
+        rng: &mut Rng,
+    ) -> Op {
+        let value = match verb {
+            OpKind::Get | OpKind::Scan(_) => None,
+            OpKind::Delete => Some(Value::Tombstone),
+            OpKind::Put | OpKind::Cas | OpKind::Append => {
+                *write_count += 1;
+                Some(workload.filler(rng))
+            }
+        };
+        Op { verb, key, value, expected: None }
+    }
+
+    /// Extends a generated operation to a batch.
+    fn generate_batch(
+        &mut self,
+        op: Op,
+        _workload: &Workload,
+        _write_count: &mut u64,
+        _rng: &mut Rng,
+    ) -> Self::Ops {
+        [op].into()
+    }
+
+    /// Creates the state that persists across the operation's retries.
+    fn begin(
+        &mut self,
+        op: u32,
+        ops: &Self::Ops,
+        mode: Option<Self::Mode>,
+        ctx: &mut RouterContext<'_, Self>,
+    ) -> Self::RouteState;
+
+    fn send(
+        &mut self,
+        op: u32,
+        operation: &mut InFlightOp<Self>,
+        ctx: &mut RouterContext<'_, Self>,
+    );
+
+    /// Returns the ID of the affected operation, if any, and its next step.
+    fn handle_message(
+        &mut self,
+        from: NodeId,
+        message: MessageOf<Self>,
+        in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
+        ctx: &mut RouterContext<'_, Self>,
+    ) -> Option<(u32, ResponseAction<Self::Outcomes>)>;
+
+    /// Called after a timeout, before the operation is resent.
+    fn retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut RouterContext<'_, Self>);
+
+    /// Whether a read in this mode targets a past timestamp.
+    fn is_historical(&self, _mode: Option<&Self::Mode>) -> bool {
+        false
+    }
+
+    /// Whether to reject a new operation because it is bound to fail.
+    fn should_fail_fast(&self, _ops: &Self::Ops, _now: Time) -> bool {
+        false
+    }
+
+    /// Whether to stop resending an operation because it is bound to fail.
+    fn should_abandon(&self, _operation: &InFlightOp<Self>, _now: Time) -> bool {
+        false
+    }
+
+    fn give_up(&mut self, _op: u32, _ctx: &mut RouterContext<'_, Self>) {}
+
+    /// Called for each operation of a completed batch.
+    fn record_outcome(&mut self, _op: &Op, _outcome: &Outcome) {}
+}
+
+#[derive(Clone, Debug)]
+pub struct Config<S> {
+    /// Time limit for one attempt.
+    pub timeout: Duration,
+    /// Time limit for all attempts together.
+    pub deadline: Duration,
+    pub router: S,
+}
+
+impl<S> Config<S> {
+    #[must_use]
+    pub fn new((timeout, deadline): (Duration, Duration), router: S) -> Self {
+        Self { timeout: timeout.max(Duration::millis(1)), deadline, router }
+    }
+}

@@ -1,0 +1,161 @@
+//! Generates workload operations, using the last observed value of a key as the expected value of a
+//! compare-and-swap. Generated text values are unique.
+
+use super::workload::Workload;
+use super::{MAX_APPEND_BYTES, Op, OpKind, Outcome};
+use alloc::format;
+use alloc::string::String;
+use shardlab_base::Rng;
+use shardlab_base::cow_log::CowLog;
+use shardlab_base::layered_map::LayeredMap;
+use shardlab_storage::{Key, Value};
+
+/// The last value that a client observed for each key, by key position.
+#[derive(Clone, Debug, Default)]
+pub struct ValueCache {
+    values: LayeredMap<Value>,
+    /// Observations are applied lazily, because most clients never compare-and-swap.
+    pending: CowLog<(u64, Value)>,
+}
+
+const MAX_CACHED_KEYS: usize = 1_000;
+const MAX_PENDING: usize = 1_024;
+/// Larger values are opaque filler instead of text.
+const MAX_READABLE_BYTES: u32 = 100;
+
+/// Pads `name` to `bytes`. Never truncates, because names must stay unique.
+fn padded(name: &str, bytes: usize) -> String {
+    format!("{name:.<bytes$}")
+}
+
+fn sized_value(name: &str, workload: &Workload, rng: &mut Rng) -> Value {
+    if workload.value_bytes <= MAX_READABLE_BYTES && name.len() <= workload.value_bytes as usize {
+        Value::Text(padded(name, workload.value_bytes as usize).into())
+    } else {
+        workload.filler(rng)
+    }
+}
+
+impl ValueCache {
+    pub fn generate_op(
+        &mut self,
+        (verb, key): (OpKind, Key),
+        workload: &Workload,
+        write_count: &mut u64,
+        rng: &mut Rng,
+    ) -> Op {
+        if verb.is_read() {
+            return Op { verb, key, value: None, expected: None };
+        }
+        *write_count += 1;
+        let name = format!("{}.{write_count}", workload.client_slot.0 + 1);
+        let (value, expected) = match verb {
+            OpKind::Get | OpKind::Scan(_) | OpKind::Delete => (None, None),
+            OpKind::Put if workload.has_explicit_size => {
+                (Some(sized_value(&name, workload, rng)), None)
+            }
+            OpKind::Put if workload.value_bytes <= MAX_READABLE_BYTES => {
+                (Some(Value::Text(name.into())), None)
+            }
+            OpKind::Put => (Some(workload.filler(rng)), None),
+            OpKind::Cas => {
+                self.apply_pending();
+                let cached = self.values.get(&key.position()).cloned();
+                let value = match workload.has_explicit_size {
+                    true => sized_value(&name, workload, rng),
+                    false => Value::Text(name.into()),
+                };
+                (Some(value), Some(cached.unwrap_or(Value::Tombstone)))
+            }
+            // Anything above `MAX_APPEND_BYTES` is refused, so further padding would be wasted.
+            OpKind::Append => {
+                let bytes =
+                    if workload.has_explicit_size { workload.value_bytes as usize } else { 0 };
+                let name = padded(&name, bytes.min(MAX_APPEND_BYTES + 1).saturating_sub(1));
+                (Some(Value::Text(format!("{name} ").into())), None)
+            }
+        };
+        Op { verb, key, value, expected }
+    }
+
+    pub fn record_outcome(&mut self, op: &Op, outcome: &Outcome) {
+        let value = match outcome {
+            Outcome::Written(item) | Outcome::Found(item) => item.value.clone(),
+            Outcome::CasMismatch(value) => value.clone(),
+            Outcome::Absent => Value::Tombstone,
+            Outcome::Committed => op.value.clone().unwrap_or(Value::Tombstone),
+            Outcome::Refused | Outcome::RolledBack | Outcome::Unknown | Outcome::Rows(_) => return,
+        };
+        self.pending.push((op.key.position(), value));
+        if self.pending.len() >= MAX_PENDING {
+            self.apply_pending();
+        }
+    }
+
+    fn apply_pending(&mut self) {
+        for (position, value) in self.pending.iter_from(0) {
+            if self.values.len() < MAX_CACHED_KEYS || self.values.get(position).is_some() {
+                self.values.insert(*position, value.clone());
+            }
+        }
+        self.pending.truncate(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::client::workload::{
+        DEFAULT_VALUE_BYTES, KeyDistribution, KeyGenerator, WritePattern,
+    };
+    use shardlab_base::Duration;
+
+    /// The values of the first three operations of one kind.
+    fn values(verb: OpKind, explicit_size: Option<u32>) -> [Value; 3] {
+        let workload = Workload {
+            mean_interval: Duration::millis(1),
+            gets: 0,
+            puts: 0,
+            appends: 0,
+            swaps: 0,
+            scans: 0,
+            writes: WritePattern::Blind,
+            keys: KeyGenerator::new("k{n}", 1, KeyDistribution::Uniform),
+            value_bytes: explicit_size.unwrap_or(DEFAULT_VALUE_BYTES),
+            has_explicit_size: explicit_size.is_some(),
+            closed_loop: false,
+            client_slot: (0, 1),
+        };
+        let mut rng = Rng::derive(1, 1);
+        let mut cache = ValueCache::default();
+        let mut write_count = 8;
+        [(); 3].map(|()| {
+            let op =
+                cache.generate_op((verb, Key::new("k")), &workload, &mut write_count, &mut rng);
+            op.value.expect("it writes")
+        })
+    }
+
+    #[test]
+    fn explicit_value_size_applies_to_all_writes() {
+        for verb in [OpKind::Put, OpKind::Cas, OpKind::Append] {
+            for bytes in [5, 6, 10, 100, 101, 10_000] {
+                let values = values(verb, Some(bytes));
+                let all = values.iter().all(|value| value.bytes() == u64::from(bytes));
+                assert!(all, "{verb:?} {bytes}: {values:?}");
+                assert!(values[0] != values[1] && values[1] != values[2], "{values:?}");
+            }
+        }
+        // A put falls back to filler if the name does not fit; an append keeps the name.
+        let sizes = |verb| values(verb, Some(2)).map(|value| value.bytes());
+        assert_eq!(sizes(OpKind::Put), [2; 3]);
+        assert_eq!(sizes(OpKind::Append), [4, 5, 5]);
+    }
+
+    #[test]
+    fn default_values_are_short() {
+        let text = |text: &str| Value::Text(text.into());
+        assert_eq!(values(OpKind::Put, None), ["1.9", "1.10", "1.11"].map(text));
+        assert_eq!(values(OpKind::Append, None), ["1.9 ", "1.10 ", "1.11 "].map(text));
+    }
+}

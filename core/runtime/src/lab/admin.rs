@@ -1,0 +1,33 @@
+//! Scenario commands that several labs understand.
+
+use super::LabCommand;
+use crate::client::workload::Workload;
+use alloc::rc::Rc;
+use shardlab_base::NodeId;
+
+#[derive(Clone, Debug)]
+pub enum AdminCommand {
+    /// Decommissions the node.
+    Leave,
+    /// Sets the weight, in hundredths.
+    Weight(u32),
+    /// Replaces the workload; `None` stops it.
+    SetWorkload(Option<Rc<Workload>>),
+}
+
+/// The intended result of a command, checked for completion at the end of a run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CommandGoal {
+    Join(NodeId),
+    Leave(NodeId),
+    /// A node has this weight, in hundredths.
+    Weight(NodeId, u32),
+    /// A range is split at the key.
+    Split(Rc<str>),
+    /// The range that starts at the key is merged into its predecessor.
+    Merge(Rc<str>),
+    /// The key's partition is on the node.
+    Move(Rc<str>, NodeId),
+    /// A lab-specific command has completed.
+    Lab(LabCommand),
+}

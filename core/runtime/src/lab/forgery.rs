@@ -1,9 +1,0 @@
-//! Byzantine modifications of in-flight messages.
-
-use alloc::rc::Rc;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Forgery {
-    Term(u32),
-    Value(Rc<str>),
-}

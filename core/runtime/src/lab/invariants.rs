@@ -1,0 +1,133 @@
+//! Inputs and results of invariant checks.
+
+use super::{ClusterView, Invariant, Lab, Monitor, Observed};
+use crate::client;
+use crate::metric::CommonMetrics;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, NodeTable, Time};
+use shardlab_sim::{Event, Fault};
+
+/// Time, sequence number and node of a trace event.
+#[derive(Clone, Copy, Debug)]
+pub struct EventMeta {
+    pub at: Time,
+    pub seq: u32,
+    pub node: NodeId,
+}
+
+impl EventMeta {
+    #[must_use]
+    pub fn of(event: &Event<super::Process>) -> Self {
+        Self { at: event.at, seq: event.seq, node: event.node }
+    }
+}
+
+/// The events that monitors observe. Messages, timers and requests are excluded.
+#[derive(Debug)]
+pub enum Observation<'e, N> {
+    Client(&'e client::ClientEvent),
+    Lab(&'e N),
+    WriteCompleted,
+    Fault(Fault),
+}
+
+impl<N> Clone for Observation<'_, N> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<N> Copy for Observation<'_, N> {}
+
+/// What came of an event.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MonitorResult {
+    /// The event violated an invariant.
+    pub violated: bool,
+    /// A metric derived from disk state changed, so expectations must be re-evaluated.
+    pub metrics_changed: bool,
+}
+
+/// Monitor state and lab metrics of one cluster at `now`.
+#[derive(Debug)]
+pub struct CheckInput<'p, L, M> {
+    pub monitor: &'p L,
+    pub metrics: &'p M,
+    pub now: Time,
+}
+
+impl<L, M> Clone for CheckInput<'_, L, M> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<L, M> Copy for CheckInput<'_, L, M> {}
+
+/// Monitor state and metrics of a cluster of any lab.
+#[derive(Clone, Copy, Debug)]
+pub struct ErasedCheckInput<'p> {
+    pub monitor: &'p super::ClusterMonitor,
+    pub metrics: &'p super::metrics::ClusterMetrics,
+    /// Target replication factor.
+    pub replicas: usize,
+    pub now: Time,
+}
+
+impl<'p> ErasedCheckInput<'p> {
+    pub(super) fn client(&self) -> client::invariants::ClientObservations<'p> {
+        let metrics = self.metrics;
+        client::invariants::ClientObservations {
+            common: &metrics.common,
+            client: &metrics.client,
+            replicas: self.replicas,
+        }
+    }
+}
+
+/// For labs without invariants of their own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum NoInvariant {}
+
+/// For labs whose invariants depend only on metrics.
+#[derive(Clone, Debug, Default)]
+pub struct NoMonitor;
+
+impl<L: Lab> Monitor<L> for NoMonitor {
+    fn observe(
+        &mut self,
+        _: EventMeta,
+        _: Observation<'_, L::Event>,
+        _: &ClusterView<'_, L>,
+        _: &mut CommonMetrics,
+    ) -> MonitorResult {
+        MonitorResult::default()
+    }
+}
+
+impl<L: Lab> Invariant<L> for NoInvariant {
+    fn from_keyword(_: &str) -> Option<Self> {
+        None
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        match self {}
+    }
+
+    fn holds(self, _: Observed<'_, L>) -> bool {
+        match self {}
+    }
+
+    fn vacuous_reason(self, _: Observed<'_, L>) -> Option<&'static str> {
+        match self {}
+    }
+
+    fn describe(self, _: &[Observed<'_, L>], _: &NodeTable) -> String {
+        match self {}
+    }
+
+    fn evidence(self, _: &[Observed<'_, L>]) -> Vec<u32> {
+        match self {}
+    }
+}

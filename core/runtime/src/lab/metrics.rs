@@ -1,0 +1,279 @@
+//! Metrics of a run, updated incrementally from its events.
+
+use super::read_cost::ReadCost;
+use super::{ClusterMonitor, LabMetrics, Process, ScriptEvent, Spec, TraceEvent};
+use crate::client;
+use crate::client::metrics::CompletedOp;
+use crate::metric::{CommonMetrics, Peaks, Series};
+use alloc::vec::Vec;
+use shardlab_base::number::Number;
+use shardlab_base::{Duration, NodeId, NodeTable, Time};
+use shardlab_sim::{Event, Fault, SimEventKind, World};
+
+/// Collects the lab-specific metrics of one cluster.
+pub trait MetricsCollector: Default {
+    type Event;
+
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        note: &Self::Event,
+        common: &mut CommonMetrics,
+    );
+
+    /// Aggregates a metric over at least one cluster; `None` if the lab has no such metric.
+    fn aggregate<'m>(
+        name: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        now: Time,
+    ) -> Option<Number>
+    where
+        Self: 'm;
+
+    fn record_completion(&mut self, _: &CompletedOp, _: Time) {}
+
+    /// Alerts raised up to the given time, in order.
+    fn alerts(&self, _: Time) -> Vec<Alert> {
+        Vec::new()
+    }
+
+    fn leadership_change(_: &Self::Event) -> Option<LeadershipChange> {
+        None
+    }
+
+    fn attempt_outcome(_: &Self::Event) -> Option<AttemptOutcome> {
+        None
+    }
+
+    /// Sequence number of the event that best explains the named metric.
+    fn evidence(&self, _: &str, _: &CommonMetrics) -> Option<u32> {
+        None
+    }
+
+    /// The reason why the named metric has no samples, if it has none.
+    fn vacuous_reason(&self, _: &str) -> Option<&'static str> {
+        None
+    }
+
+    fn node_metric(&self, _: &str, _: NodeId) -> Option<Number> {
+        None
+    }
+
+    /// A metric (first argument) of a named object that is not a node (second argument).
+    fn object_metric(&self, _: &str, _: &str) -> Option<Number> {
+        None
+    }
+}
+
+/// A monitored value crossed its threshold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Alert {
+    pub at: Time,
+    pub text: alloc::string::String,
+    pub is_resolved: bool,
+}
+
+/// The result of one attempt by a lab's built-in client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AttemptOutcome {
+    /// Carries the latency since the first attempt.
+    Succeeded(Duration),
+    Failed,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LeadershipChange {
+    /// Carries the term.
+    Elected(u32),
+    /// Also reported by nodes that were not leading.
+    SteppedDown,
+}
+
+#[derive(Clone, Debug)]
+pub struct ClusterMetrics {
+    /// Key accounting and time series.
+    pub common: CommonMetrics,
+    pub client: client::metrics::ClientMetrics,
+    pub read_cost: ReadCost,
+    pub lab: LabMetrics,
+    /// Messages sent.
+    pub messages: u64,
+    pub sent_bytes: u64,
+    pub lost_messages: u64,
+    /// Partitions read by the last explained query, and the total.
+    pub scanned_partitions: Option<(u32, u32)>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct RunMetrics {
+    clusters: Vec<ClusterMetrics>,
+    revision: u64,
+    /// Peak message queue lengths at nodes with processing costs.
+    pub queue_peaks: Peaks,
+}
+
+impl RunMetrics {
+    #[must_use]
+    pub fn new<'s>(clusters: impl Iterator<Item = &'s Spec>, end: Time) -> Self {
+        let new_cluster = |spec: &Spec| ClusterMetrics {
+            common: CommonMetrics { series: Series::new(end), ..CommonMetrics::default() },
+            client: client::metrics::ClientMetrics::default(),
+            read_cost: ReadCost::default(),
+            lab: spec.new_metrics(),
+            messages: 0,
+            sent_bytes: 0,
+            lost_messages: 0,
+            scanned_partitions: None,
+        };
+        Self {
+            clusters: clusters.map(new_cluster).collect(),
+            revision: 0,
+            queue_peaks: Peaks::new(end),
+        }
+    }
+
+    #[must_use]
+    pub fn clusters(&self) -> &[ClusterMetrics] {
+        &self.clusters
+    }
+
+    /// Increases whenever a metric other than a message count may have changed.
+    #[must_use]
+    pub fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// Passes an event to a cluster's monitor. Returns whether it violated an invariant.
+    pub fn run_monitor(
+        &mut self,
+        monitor: &mut ClusterMonitor,
+        event: &Event<Process>,
+        (world, nodes, cluster): (&World<Process>, &NodeTable, usize),
+    ) -> bool {
+        let Some(metrics) = self.clusters.get_mut(cluster) else { return false };
+        let change =
+            monitor.observe(event, world, nodes, cluster, &mut metrics.common, &mut metrics.lab);
+        self.revision += u64::from(change.metrics_changed);
+        change.violated
+    }
+
+    /// Records a message delivery to a storage node.
+    pub fn record_delivery(&mut self, cluster: usize, from: NodeId) {
+        if let Some(metrics) = self.clusters.get_mut(cluster) {
+            metrics.client.record_delivery(from);
+        }
+    }
+
+    /// Records the time that a storage node spent on a message.
+    pub fn record_processing(
+        &mut self,
+        cluster: usize,
+        (message, elapsed): (&super::Message, Duration),
+        at: Time,
+    ) {
+        if let Some(metrics) = self.clusters.get_mut(cluster) {
+            metrics.lab.record_processing(message, elapsed, at);
+        }
+    }
+
+    pub fn consume_event(&mut self, cluster: usize, event: &Event<Process>) {
+        let Some(metrics) = self.clusters.get_mut(cluster) else { return };
+        if metrics.record_event(event) {
+            self.revision += 1;
+        }
+    }
+}
+
+impl ClusterMetrics {
+    /// Sequence numbers of the events that best explain a metric.
+    pub fn evidence(&self, name: &str) -> impl Iterator<Item = u32> + use<> {
+        let of_clients = self.client.evidence(name, &self.common).into_iter();
+        of_clients.chain([self.lab.evidence(name, &self.common)]).flatten()
+    }
+
+    /// Returns whether invariants must be re-evaluated.
+    fn record_event(&mut self, event: &Event<Process>) -> bool {
+        let now = event.at;
+        self.read_cost.record_event(event);
+        match &event.kind {
+            SimEventKind::Sent { bytes, .. } => {
+                self.messages += 1;
+                self.sent_bytes += u64::from(*bytes);
+                return false;
+            }
+            SimEventKind::Lost { .. } => {
+                self.lost_messages += 1;
+                return false;
+            }
+            SimEventKind::Fault(fault) => self.fault(event.node, *fault, now),
+            SimEventKind::Traced(note) => self.note(event, note),
+            SimEventKind::Delivered { .. }
+            | SimEventKind::TimerFired(_)
+            | SimEventKind::WriteCompleted { .. }
+            | SimEventKind::Requested { .. }
+            | SimEventKind::Replied { .. } => return false,
+        }
+        if self.common.ledger.lost() > 0 && self.common.first_lost_seq.is_none() {
+            self.common.first_lost_seq = Some(event.seq);
+        }
+        let unavailable = self.common.ledger.unavailable();
+        if unavailable > 0 && self.common.first_unavailable_seq.is_none() {
+            self.common.first_unavailable_seq = Some(event.seq);
+        }
+        let bucket = self.common.series.bucket_mut(now);
+        bucket.unavailable = unavailable.min(u64::from(u32::MAX)) as u32;
+        true
+    }
+
+    fn fault(&mut self, node: NodeId, fault: Fault, now: Time) {
+        match fault {
+            Fault::Started | Fault::Resumed => self.common.ledger.set_running(node, true, now),
+            Fault::Crashed | Fault::Halted | Fault::Paused => {
+                self.common.ledger.set_running(node, false, now);
+            }
+            Fault::Wiped => self.common.ledger.resync(node, core::iter::empty(), now),
+            _ => {}
+        }
+        if matches!(fault, Fault::Crashed | Fault::Halted) {
+            self.client.remove_client(node);
+            *self.common.process_exits.entry(node).or_default() += 1;
+        }
+    }
+
+    fn note(&mut self, event: &Event<Process>, note: &TraceEvent) {
+        let (node, at, seq) = (event.node, event.at, event.seq);
+        match note {
+            TraceEvent::Client(note) => {
+                if let Some(completed) =
+                    self.client.record_event(node, at, seq, note, &mut self.common)
+                {
+                    self.lab.record_completion(&completed, at);
+                }
+            }
+            TraceEvent::Script(note) => self.record_script_event(node, at, note),
+            note => {
+                self.lab.record_event(node, at, seq, note, &mut self.common);
+                if let Some(item) = self.common.implicit_ack.take() {
+                    self.client.acknowledge(&item, (at, at), &mut self.common);
+                }
+            }
+        }
+    }
+
+    fn record_script_event(&mut self, node: NodeId, at: Time, note: &ScriptEvent) {
+        match note {
+            ScriptEvent::Loaded(batch) => {
+                for item in &batch.items {
+                    self.common.ledger.record_replica(node, item, at);
+                    self.common.ledger.acknowledge(item, Time::ZERO, at);
+                }
+            }
+            ScriptEvent::Explained { touched, total: of, .. } => {
+                self.scanned_partitions = Some((*touched, *of))
+            }
+            ScriptEvent::Caption(_) | ScriptEvent::Stopped => {}
+        }
+    }
+}

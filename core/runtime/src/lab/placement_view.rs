@@ -1,0 +1,82 @@
+//! View models of a cluster's key placement and data transfers.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_placement::{HashedKey, PlacementMap, explain};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+pub enum MemberStatus {
+    Serving,
+    Joining,
+    Leaving,
+    /// Restarted and catching up.
+    Behind,
+    /// Considered down by the controller.
+    Suspected,
+    /// Not in the placement map.
+    NonMember,
+}
+
+/// A data transfer between two nodes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct StreamView {
+    pub from: NodeId,
+    pub to: NodeId,
+    /// Keys received so far.
+    pub keys: u64,
+    /// Bytes received so far.
+    pub bytes: u64,
+    /// Keys remaining.
+    pub remaining: u64,
+    /// Recent throughput in bytes per second.
+    pub rate: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemberView {
+    pub status: MemberStatus,
+    pub may_leave: bool,
+    /// In hundredths.
+    pub weight: u32,
+    /// Share of the key space, in parts per million.
+    pub share: u32,
+}
+
+/// A cluster's current placement map.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PlacementView {
+    pub epoch: u32,
+    /// Description of the change in progress.
+    pub activity: Option<String>,
+    /// Sorted tokens on the 64-bit ring; empty if the strategy has no ring.
+    pub points: Vec<(u64, NodeId)>,
+    /// Run-length encoding of the slot table's owners.
+    pub slot_runs: Vec<(NodeId, u32)>,
+    /// Current and joining members.
+    pub members: BTreeMap<NodeId, MemberView>,
+    pub streams: Vec<StreamView>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyLocation {
+    /// Ring position, slot or range index.
+    pub position: u64,
+    /// The lookup's steps, as labels and values.
+    pub steps: Vec<(&'static str, String)>,
+    /// Replicas, primary first.
+    pub owners: Vec<String>,
+}
+
+impl KeyLocation {
+    #[must_use]
+    pub fn from_placement(placement: &PlacementMap, key: &str, owners: Vec<String>) -> Self {
+        let spot = HashedKey::new(key.as_bytes());
+        Self {
+            position: explain::locate(placement, spot),
+            steps: explain::lookup_steps(placement, spot),
+            owners,
+        }
+    }
+}

@@ -1,0 +1,240 @@
+//! Attributes messages to client reads, for the `messages-per-read` metric.
+//!
+//! - A client request and its response count if the request is read-only.
+//! - A follower's ReadIndex request and its response always count.
+//! - A heartbeat counts unless a timer or an election started its round.
+//! - An append counts by the share of reads among its entries.
+//!
+//! Acknowledgements and commit notifications inherit the share of their cause. A message that
+//! serves several reads counts once. Effects of a duplicate delivery do not count.
+
+use super::{Message, Process};
+use alloc::collections::{BTreeMap, VecDeque};
+use shardlab_base::NodeId;
+use shardlab_base::machine::Machine;
+use shardlab_sim::{Event, SimEventKind};
+
+/// How a message is attributed to reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MessageRole {
+    /// Unrelated to reads.
+    Other,
+    Request {
+        op: u32,
+        is_read: bool,
+        /// Messages caused by this one inherit its share.
+        propagates: bool,
+    },
+    /// A response to the client operation with this ID.
+    Response(u32),
+    /// Counts by this share, in parts per million, and propagates it.
+    Partial(u32),
+    /// Counts fully, without propagating.
+    Read,
+    /// Inherits the share of its cause, without propagating.
+    Inherit,
+    /// Inherits the share of its cause and propagates it.
+    Propagate,
+    /// Counts fully and propagates, unless the round is periodic.
+    Round,
+}
+
+/// How the messages sent on a timer are attributed to reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TimerRole {
+    /// Unrelated to reads.
+    Other,
+    /// Messages inherit the share of the event that caused the disk write.
+    WriteCompleted,
+    /// Starts a periodic round.
+    Round,
+}
+
+/// Classifies the messages, timers and trace events (`N`) of a lab.
+pub trait ReadAttribution<N>: Machine {
+    fn message_role(message: &Self::Message) -> MessageRole;
+
+    fn timer_role(_: Self::Timer) -> TimerRole {
+        TimerRole::Other
+    }
+
+    /// Whether a round started in the same step as this event counts as periodic.
+    fn starts_periodic_round(_: &N) -> bool {
+        false
+    }
+}
+
+/// An event whose effects inherit a read share.
+#[derive(Clone, Copy, Debug)]
+struct Attribution {
+    seq: u32,
+    node: NodeId,
+    share: u32,
+}
+
+const FULL_SHARE: u32 = 1_000_000;
+/// Bounds tracking of messages to paused nodes; the oldest are dropped.
+const MAX_IN_FLIGHT: usize = 4_096;
+/// Deliveries are remembered because a response may wait for a disk write.
+const MAX_ARRIVALS: usize = 1_024;
+
+/// Calls remembered per client. Unanswered ones are kept up to `MAX_PENDING_CALLS`.
+const MAX_RECENT_CALLS: usize = 64;
+const MAX_PENDING_CALLS: usize = 1_024;
+
+#[derive(Clone, Copy, Debug)]
+struct Call {
+    op: u32,
+    is_read: bool,
+    answered: bool,
+}
+
+/// The event that a machine is handling.
+#[derive(Clone, Copy, Debug, Default)]
+struct CurrentStep {
+    seq: u32,
+    share: u32,
+    is_periodic: bool,
+}
+
+/// The messages that reads caused so far.
+#[derive(Clone, Debug, Default)]
+pub struct ReadCost {
+    millionths: u64,
+    in_flight: VecDeque<Attribution>,
+    arrivals: VecDeque<Attribution>,
+    step: CurrentStep,
+    /// Each client's recent operations and highest operation ID.
+    calls: BTreeMap<NodeId, (VecDeque<Call>, u32)>,
+}
+
+impl ReadCost {
+    /// The message count, in millionths.
+    #[must_use]
+    pub fn millionths(&self) -> u64 {
+        self.millionths
+    }
+
+    pub fn record_event(&mut self, event: &Event<Process>) {
+        match &event.kind {
+            SimEventKind::Sent { to, message, .. } => {
+                let (share, propagates) = self.attribute(event, *to, message);
+                self.millionths += u64::from(share);
+                if propagates {
+                    let attribution = Attribution { seq: event.seq, node: *to, share };
+                    track(&mut self.in_flight, attribution, MAX_IN_FLIGHT);
+                }
+            }
+            SimEventKind::Lost { .. } => {
+                take_share(&mut self.in_flight, event.cause);
+            }
+            SimEventKind::Delivered { .. } => {
+                let share = take_share(&mut self.in_flight, event.cause);
+                self.begin_step(event, share, false);
+                // The response may wait for a disk write.
+                self.track_arrival(event, share);
+            }
+            SimEventKind::WriteCompleted { .. } => {
+                let share = take_share(&mut self.arrivals, event.cause);
+                // Writes complete in order, so earlier arrivals caused no write.
+                let older = |attribution: &Attribution| {
+                    attribution.node == event.node && attribution.seq < event.cause
+                };
+                self.arrivals.retain(|attribution| !older(attribution));
+                self.begin_step(event, share, false);
+                self.track_arrival(event, share);
+            }
+            SimEventKind::TimerFired(timer) => match timer.role() {
+                TimerRole::WriteCompleted => {
+                    let share = take_share(&mut self.arrivals, event.cause);
+                    self.begin_step(event, share, false);
+                }
+                TimerRole::Round => self.begin_step(event, 0, true),
+                TimerRole::Other => self.begin_step(event, 0, false),
+            },
+            SimEventKind::Traced(note) if note.starts_periodic_round() => {
+                self.step = CurrentStep { seq: event.cause, share: 0, is_periodic: true };
+            }
+            SimEventKind::Traced(_)
+            | SimEventKind::Fault(_)
+            | SimEventKind::Requested { .. }
+            | SimEventKind::Replied { .. } => {}
+        }
+    }
+
+    fn begin_step(&mut self, event: &Event<Process>, share: u32, is_periodic: bool) {
+        self.step = CurrentStep { seq: event.seq, share, is_periodic };
+    }
+
+    fn track_arrival(&mut self, event: &Event<Process>, share: u32) {
+        let attribution = Attribution { seq: event.seq, node: event.node, share };
+        track(&mut self.arrivals, attribution, MAX_ARRIVALS);
+    }
+
+    /// Returns a message's read share and whether it propagates.
+    fn attribute(&mut self, event: &Event<Process>, to: NodeId, message: &Message) -> (u32, bool) {
+        let same = self.step.seq == event.cause;
+        let inherited = if same { self.step.share } else { 0 };
+        let is_periodic = same && self.step.is_periodic;
+        match message.role() {
+            MessageRole::Other => (0, false),
+            MessageRole::Request { op, is_read, propagates } => {
+                (self.record_request(event.node, op, is_read), propagates)
+            }
+            MessageRole::Response(op) => (self.record_response(to, op), false),
+            MessageRole::Partial(share) => (share, true),
+            MessageRole::Read => (FULL_SHARE, false),
+            MessageRole::Inherit => (inherited, false),
+            MessageRole::Propagate => (inherited, true),
+            MessageRole::Round => (if is_periodic { 0 } else { FULL_SHARE }, true),
+        }
+    }
+
+    fn record_response(&mut self, client: NodeId, op: u32) -> u32 {
+        let calls = self.calls.get_mut(&client);
+        let call = calls.and_then(|(calls, _)| calls.iter_mut().rev().find(|call| call.op == op));
+        call.map_or(0, |call| {
+            call.answered = true;
+            if call.is_read { FULL_SHARE } else { 0 }
+        })
+    }
+
+    fn record_request(&mut self, client: NodeId, op: u32, is_read: bool) -> u32 {
+        let (calls, highest) = self.calls.entry(client).or_default();
+        // An ID repeats on a retry, or after a client restart.
+        if op <= *highest
+            && let Some(call) = calls.iter_mut().rev().find(|call| call.op == op)
+        {
+            (call.is_read, call.answered) = (is_read, false);
+        } else {
+            while calls.len() >= MAX_PENDING_CALLS
+                || calls.len() >= MAX_RECENT_CALLS
+                    && calls.front().is_some_and(|call| call.answered)
+            {
+                calls.pop_front();
+            }
+            *highest = op.max(*highest);
+            calls.push_back(Call { op, is_read, answered: false });
+        }
+        if is_read { FULL_SHARE } else { 0 }
+    }
+}
+
+/// Tracks a nonzero share, evicting the oldest entry at capacity.
+fn track(attributions: &mut VecDeque<Attribution>, attribution: Attribution, capacity: usize) {
+    if attribution.share > 0 {
+        if attributions.len() >= capacity {
+            attributions.pop_front();
+        }
+        attributions.push_back(attribution);
+    }
+}
+
+#[inline]
+fn take_share(attributions: &mut VecDeque<Attribution>, seq: u32) -> u32 {
+    if attributions.is_empty() {
+        return 0;
+    }
+    let index = attributions.binary_search_by_key(&seq, |attribution| attribution.seq);
+    index.ok().and_then(|at| attributions.remove(at)).map_or(0, |attribution| attribution.share)
+}

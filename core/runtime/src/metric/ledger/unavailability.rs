@@ -1,0 +1,55 @@
+//! Tracks how long keys are unavailable.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+
+/// Ongoing outages by key position.
+#[derive(Clone, Debug, Default)]
+pub(super) struct UnavailabilityTracker {
+    pub(super) since: Rc<BTreeMap<u64, Time>>,
+    /// Number of ongoing outages per start time.
+    start_counts: BTreeMap<Time, u32>,
+    /// Longest finished outage, in microseconds.
+    longest: u64,
+}
+
+impl UnavailabilityTracker {
+    pub(super) fn begin(&mut self, position: u64, now: Time) {
+        if Rc::make_mut(&mut self.since).insert(position, now).is_none() {
+            *self.start_counts.entry(now).or_default() += 1;
+        }
+    }
+
+    pub(super) fn end(&mut self, position: u64, now: Time) {
+        let Some(since) = Rc::make_mut(&mut self.since).remove(&position) else { return };
+        self.longest = self.longest.max(now.since(since).0);
+        if let Some(count) = self.start_counts.get_mut(&since) {
+            *count -= 1;
+            if *count == 0 {
+                self.start_counts.remove(&since);
+            }
+        }
+    }
+
+    /// Replaces the set of unavailable keys.
+    pub(super) fn set(&mut self, positions: &BTreeSet<u64>, now: Time) {
+        let recovered: Vec<u64> =
+            self.since.keys().copied().filter(|position| !positions.contains(position)).collect();
+        for position in recovered {
+            self.end(position, now);
+        }
+        for position in positions.iter() {
+            if !self.since.contains_key(position) {
+                self.begin(*position, now);
+            }
+        }
+    }
+
+    /// Longest outage of any key, finished or ongoing, in microseconds.
+    pub(super) fn longest(&self, now: Time) -> u64 {
+        let ongoing = self.start_counts.keys().next().map_or(0, |since| now.since(*since).0);
+        self.longest.max(ongoing)
+    }
+}

@@ -1,0 +1,242 @@
+//! Acknowledged writes per key, used to detect stale reads and measure their staleness.
+
+use super::ledger::LatestAck;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
+
+#[derive(Clone, Copy, Debug)]
+struct AckedWrite {
+    version: Version,
+    /// The earliest acknowledgement of this or a newer version.
+    since: Time,
+    started_at: Time,
+    acked_at: Time,
+    is_tombstone: bool,
+}
+
+impl AckedWrite {
+    /// Orders writes by real time, and concurrent writes by version. Versions alone do not suffice:
+    /// clock skew can give an earlier write a higher one.
+    fn follows(&self, other: &Self) -> bool {
+        self.started_at > other.acked_at
+            || (self.version > other.version && other.started_at <= self.acked_at)
+    }
+}
+
+/// The acknowledged writes of one key, sorted by version.
+#[derive(Clone, Debug)]
+struct KeyHistory {
+    key: Key,
+    /// Shared because a write after a checkpoint also clones the neighboring map entries.
+    writes: Rc<Vec<AckedWrite>>,
+}
+
+/// Versions kept per key. Staleness of older reads is measured from the oldest retained version.
+const MAX_VERSIONS: usize = 1_024;
+
+impl Keyed for KeyHistory {
+    fn key(&self) -> &Key {
+        &self.key
+    }
+}
+
+/// The acknowledged versions of all keys that were written in the run.
+#[derive(Clone, Debug, Default)]
+pub struct WriteHistory(CowMap<KeyHistory>);
+
+impl WriteHistory {
+    /// Records an acknowledged write. `before` is the key's previous latest acknowledgement.
+    pub fn acknowledge(
+        &mut self,
+        item: &Item,
+        before: Option<LatestAck>,
+        started_at: Time,
+        now: Time,
+    ) {
+        if self.0.get(&item.key).is_none() {
+            // A version acknowledged without a write was preloaded.
+            let write = |newest: LatestAck| AckedWrite {
+                version: newest.version,
+                since: Time::ZERO,
+                started_at: Time::ZERO,
+                acked_at: Time::ZERO,
+                is_tombstone: newest.is_tombstone,
+            };
+            let writes = Rc::new(before.map(write).into_iter().collect());
+            self.0.put(KeyHistory { key: item.key.clone(), writes });
+        }
+        let Some(history) = self.0.get_mut(&item.key) else { return };
+        let index = history.writes.partition_point(|write| write.version < item.version);
+        let next = history.writes.get(index);
+        if next.is_some_and(|write| write.version == item.version) {
+            return;
+        }
+        // If a newer version was acknowledged first, older ones have been stale since then.
+        let since = next.map_or(now, |write| write.since);
+        let is_tombstone = item.value == Value::Tombstone;
+        let write =
+            AckedWrite { version: item.version, since, started_at, acked_at: now, is_tombstone };
+        let writes = Rc::make_mut(&mut history.writes);
+        writes.insert(index, write);
+        if writes.len() > MAX_VERSIONS {
+            writes.remove(0);
+        }
+    }
+
+    /// The earliest acknowledgement, up to `at`, of a write that follows `found`; `None` if the
+    /// read is fresh. An unacknowledged `found` is compared by version only.
+    #[must_use]
+    pub fn stale_since(
+        &self,
+        key: &Key,
+        found: Version,
+        newest: LatestAck,
+        at: Time,
+    ) -> Option<Time> {
+        let by_version = found < newest.version;
+        let Some(history) = self.0.get(key) else {
+            return by_version.then_some(Time::ZERO);
+        };
+        let index = history.writes.partition_point(|write| write.version < found);
+        let Some(observed) = history.writes.get(index).filter(|write| write.version == found)
+        else {
+            return by_version.then(|| self.superseded_at(key, Some(found), newest.version));
+        };
+        if !by_version && observed.acked_at >= newest.last_write_start {
+            return None;
+        }
+        let after =
+            history.writes.iter().filter(|write| write.acked_at <= at && write.follows(observed));
+        after.map(|write| write.acked_at).min()
+    }
+
+    /// Whether a write to `key` was acknowledged at or after `at`.
+    #[must_use]
+    pub fn is_written_since(&self, key: &Key, at: Time) -> bool {
+        self.0
+            .get(key)
+            .is_some_and(|history| history.writes.iter().any(|write| write.acked_at >= at))
+    }
+
+    /// Whether some acknowledged delete is followed by no write acknowledged by `at`. `last` is the
+    /// latest start time of those writes.
+    #[must_use]
+    pub fn explains_absence(&self, key: &Key, (last, at): (Time, Time)) -> bool {
+        let Some(history) = self.0.get(key) else { return false };
+        let mut deletes = history
+            .writes
+            .iter()
+            .rev()
+            .filter(|write| write.is_tombstone && write.acked_at >= last);
+        deletes
+            .any(|delete| !history.writes.iter().any(|it| it.acked_at <= at && it.follows(delete)))
+    }
+
+    /// The time at which a version newer than `found` was first acknowledged. `None` stands for the
+    /// latest tombstone before `newest`.
+    #[must_use]
+    pub fn superseded_at(&self, key: &Key, found: Option<Version>, newest: Version) -> Time {
+        let Some(history) = self.0.get(key) else { return Time::ZERO };
+        let mut tombstones = history
+            .writes
+            .iter()
+            .rev()
+            .filter(|write| write.is_tombstone && write.version < newest);
+        let absent = || tombstones.next().map(|write| write.version);
+        let found = found.or_else(absent).unwrap_or_default();
+        let index = history.writes.partition_point(|write| write.version <= found);
+        history.writes.get(index).map_or(Time::ZERO, |write| write.since)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use alloc::format;
+
+    fn item(version: u64, value: Option<&str>) -> Item {
+        let value = value.map_or(Value::Tombstone, |text| Value::Text(text.into()));
+        Item { key: Key::new("x"), value, version: Version(version) }
+    }
+
+    #[test]
+    fn staleness_starts_at_first_newer_ack() {
+        let mut history = WriteHistory::default();
+        let loaded =
+            LatestAck { version: Version(1), is_tombstone: false, last_write_start: Time::ZERO };
+        history.acknowledge(&item(3, Some("a")), Some(loaded), Time(30), Time(30));
+        history.acknowledge(&item(7, Some("c")), None, Time(60), Time(60));
+        // Version 5 is acknowledged after version 7.
+        history.acknowledge(&item(5, Some("b")), None, Time(80), Time(80));
+        let since = |found| history.superseded_at(&Key::new("x"), Some(Version(found)), Version(7));
+        assert_eq!([since(1), since(3), since(5)], [Time(30), Time(60), Time(60)]);
+        // A read that misses a preloaded key is stale from time zero.
+        assert_eq!(history.superseded_at(&Key::new("x"), None, Version(7)), Time::ZERO);
+        assert_eq!(history.superseded_at(&Key::new("y"), None, Version(1)), Time::ZERO);
+    }
+
+    #[test]
+    fn absence_is_stale_after_next_write() {
+        let mut history = WriteHistory::default();
+        history.acknowledge(&item(1, Some("a")), None, Time(10), Time(10));
+        history.acknowledge(&item(2, None), None, Time(20), Time(20));
+        history.acknowledge(&item(3, Some("b")), None, Time(30), Time(30));
+        history.acknowledge(&item(4, None), None, Time(40), Time(40));
+        let since = |newest| history.superseded_at(&Key::new("x"), None, Version(newest));
+        assert_eq!((since(3), since(1)), (Time(30), Time(10)));
+        let explained = |at| history.explains_absence(&Key::new("x"), (Time(at), Time(at)));
+        assert_eq!([explained(25), explained(35), explained(45)], [true, true, false]);
+    }
+
+    #[test]
+    fn history_is_bounded() {
+        let mut history = WriteHistory::default();
+        for version in 1..=2 * MAX_VERSIONS as u64 {
+            history.acknowledge(
+                &item(version, Some(&format!("{version}"))),
+                None,
+                Time(version),
+                Time(version),
+            );
+        }
+        let since = history.superseded_at(
+            &Key::new("x"),
+            Some(Version(5)),
+            Version(2 * MAX_VERSIONS as u64),
+        );
+        assert_eq!(since, Time(MAX_VERSIONS as u64 + 1));
+    }
+
+    #[test]
+    fn real_time_order_overrides_version_order() {
+        // A clock that runs ahead gave the first write the newer version.
+        let mut history = WriteHistory::default();
+        history.acknowledge(&item(7, Some("a")), None, Time(10), Time(20));
+        history.acknowledge(&item(3, Some("b")), None, Time(30), Time(40));
+        let key = Key::new("x");
+        let newest = |started_at| LatestAck {
+            version: Version(7),
+            is_tombstone: false,
+            last_write_start: Time(started_at),
+        };
+        let missed =
+            |found, last, at| history.stale_since(&key, Version(found), newest(last), Time(at));
+        assert_eq!(missed(7, 30, 50), Some(Time(40)), "it was asked for before b, and b was over");
+        assert_eq!(missed(3, 30, 50), None, "b is the last one, whatever the store thinks");
+        assert_eq!(missed(7, 10, 35), None, "b was still under way");
+        // Concurrent writes are ordered by version.
+        let mut history = WriteHistory::default();
+        history.acknowledge(&item(7, Some("a")), None, Time(10), Time(25));
+        history.acknowledge(&item(3, Some("b")), None, Time(20), Time(40));
+        let missed = |found| history.stale_since(&key, Version(found), newest(20), Time(50));
+        assert_eq!([missed(7), missed(3)], [None, Some(Time(25))]);
+        // Deletes follow the same rules.
+        let mut history = WriteHistory::default();
+        history.acknowledge(&item(7, None), None, Time(10), Time(20));
+        history.acknowledge(&item(3, Some("b")), None, Time(30), Time(40));
+        let explained = |last, at| history.explains_absence(&key, (Time(last), Time(at)));
+        assert_eq!([explained(30, 50), explained(10, 35)], [false, true]);
+    }
+}

@@ -1,0 +1,467 @@
+//! The abstract syntax tree of a scenario.
+
+use super::nemesis::NemesisSpec;
+use super::table::TableSpec;
+use super::vary::VarySpec;
+use crate::client;
+use crate::client::Op;
+use crate::client::workload::KeyDistribution;
+use crate::client::workload::WritePattern;
+pub use crate::lab::ClusterSpec;
+use crate::lab::MessageMutation;
+use crate::lab::Registry;
+use crate::lab::{Bug, LabCommand, OperationMode};
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::number::Number;
+use shardlab_base::text::KeywordDoc;
+use shardlab_base::{DelayDistribution, Duration, Time};
+use shardlab_placement::prune::Condition;
+use shardlab_sim::{LinkChange, MessageFault, NodeCostChange};
+
+/// The statements of a scenario that parsed successfully.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Scenario {
+    /// The labs that the scenario was parsed with.
+    pub labs: Registry,
+    pub title: String,
+    pub summary: String,
+    pub tags: Vec<String>,
+    pub seed: u64,
+    pub end: Option<Time>,
+    /// Ordered by `add_cluster`.
+    pub clusters: Vec<ClusterSpec>,
+    pub locations: Vec<LocationSpec>,
+    /// Tables for vertical partitioning analysis.
+    pub tables: Vec<TableSpec>,
+    /// The parameter sweep.
+    pub vary: Option<VarySpec>,
+    /// Names for sets of nodes.
+    pub groups: Vec<(String, Vec<String>)>,
+    /// Enabled planted bugs.
+    pub bugs: Vec<Bug>,
+    pub loads: Vec<LoadSpec>,
+    /// In source order.
+    pub statements: Vec<Statement>,
+    pub expectations: Vec<Expectation>,
+    pub(super) canonical_lines: Vec<String>,
+}
+
+impl Scenario {
+    /// Appends a cluster, keeping those that hold keys first. This order determines node IDs, and
+    /// so the trace hash.
+    pub fn add_cluster(&mut self, spec: ClusterSpec) {
+        let at = match spec.kind.lab().holds_keys {
+            true => self.stores().count(),
+            false => self.clusters.len(),
+        };
+        self.clusters.insert(at, spec);
+    }
+
+    pub fn cluster_names(&self) -> impl Iterator<Item = &str> {
+        self.clusters.iter().map(|cluster| cluster.name.as_str())
+    }
+
+    #[must_use]
+    pub fn cluster(&self, cluster: usize) -> Option<&ClusterSpec> {
+        self.clusters.get(cluster)
+    }
+
+    /// The clusters that hold keys; a prefix of `clusters`.
+    pub fn stores(&self) -> impl Iterator<Item = &ClusterSpec> {
+        self.clusters.iter().filter(|cluster| cluster.kind.lab().holds_keys)
+    }
+
+    /// The clusters that hold keys, have a built-in workload or elect a leader.
+    pub fn active_clusters(&self) -> impl Iterator<Item = &ClusterSpec> {
+        self.clusters.iter().filter(|cluster| {
+            let kind = &cluster.kind;
+            kind.lab().holds_keys
+                || kind.capabilities().has_builtin_workload()
+                || kind.capabilities().has_leader()
+        })
+    }
+
+    /// Whether the cluster has traffic and all of it is closed-loop.
+    #[must_use]
+    pub fn is_closed_loop(&self, cluster: &str) -> bool {
+        let all = self.statements.iter().filter_map(|statement| match &statement.command {
+            Command::Traffic(it)
+                if it.cluster.as_deref().is_none_or(|subject| subject == cluster) =>
+            {
+                Some(it)
+            }
+            _ => None,
+        });
+        all.map(|it| it.think_time.is_some()).reduce(|all, one| all && one) == Some(true)
+    }
+
+    /// Whether a sweep should plot placement instead of client metrics: there is no workload, or
+    /// `vnodes` varies.
+    #[must_use]
+    pub fn is_placement_sweep(&self) -> bool {
+        let has_traffic =
+            self.statements.iter().any(|it| matches!(it.command, Command::Traffic(_)))
+                && !self.active_clusters().all(|it| it.kind.lab().is_precomputed);
+        let has_builtin_workload =
+            self.active_clusters().any(|it| it.kind.capabilities().has_builtin_workload());
+        self.vary.as_ref().is_some_and(|it| it.parameter == "vnodes")
+            || !has_traffic && !has_builtin_workload
+    }
+
+    #[must_use]
+    pub fn sampling_notice(&self) -> Option<String> {
+        self.loads.iter().find_map(LoadSpec::sampling_notice)
+    }
+
+    #[must_use]
+    pub fn has_invariant(&self, cluster: usize, keyword: &str) -> bool {
+        let Some(kind) = self.cluster(cluster).map(|spec| &spec.kind) else { return false };
+        contains_keyword(kind.lab().invariants, keyword)
+            || kind.lab().has_clients && contains_keyword(client::keywords::INVARIANTS, keyword)
+    }
+
+    #[must_use]
+    pub fn has_metric(&self, cluster: usize, keyword: &str) -> bool {
+        let Some(kind) = self.cluster(cluster).map(|spec| &spec.kind) else { return false };
+        contains_keyword(kind.lab().metrics, keyword)
+            || kind.lab().has_clients && contains_keyword(client::keywords::METRICS, keyword)
+            || kind.capabilities().reports_client_metric(keyword)
+    }
+
+    /// Expands a group, rack or region to its nodes. Any other name resolves to itself.
+    #[must_use]
+    pub fn resolve_nodes<'s>(&'s self, name: &'s str) -> Vec<&'s str> {
+        if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {
+            return members.iter().map(String::as_str).collect();
+        }
+        let locations = self.locations.iter().filter(|site| site.name == name);
+        let mut nodes: Vec<&str> = Vec::new();
+        for node in locations.flat_map(|site| &site.nodes) {
+            if !nodes.contains(&node.as_str()) {
+                nodes.push(node);
+            }
+        }
+        if nodes.is_empty() { Vec::from([name]) } else { nodes }
+    }
+
+    /// True if a name is that of a group, a rack or a region.
+    #[must_use]
+    pub fn is_node_set(&self, name: &str) -> bool {
+        self.groups.iter().any(|(group, _)| group == name)
+            || self.locations.iter().any(|site| site.name == name)
+    }
+
+    /// The time of the next session step that has no explicit time.
+    #[must_use]
+    pub fn next_step_time(&self) -> Time {
+        let steps = self.statements.iter().rev().filter(|statement| statement.command.is_step());
+        let mut times = steps.filter_map(|statement| match statement.when {
+            When::At(at) => Some(at),
+            When::Start | When::Every { .. } | When::On { .. } => None,
+        });
+        times.next().unwrap_or(Time::ZERO) + STEP_INTERVAL
+    }
+
+    /// An `expect` line to suggest when the scenario has none.
+    #[must_use]
+    pub fn suggested_expectation(&self) -> Option<&'static str> {
+        self.cluster(0).map(|spec| spec.kind.lab().suggested_expectation)
+    }
+
+    /// The distinct metrics that expectations name, in source order.
+    #[must_use]
+    pub fn expected_metrics(&self) -> Vec<String> {
+        let mut keywords: Vec<String> = Vec::new();
+        for expectation in &self.expectations {
+            let Assertion::Metric { metric, .. } = &expectation.assertion else { continue };
+            if !keywords.contains(&metric.keyword) {
+                keywords.push(metric.keyword.clone());
+            }
+        }
+        keywords
+    }
+}
+
+fn contains_keyword(keywords: &[KeywordDoc], keyword: &str) -> bool {
+    keywords.iter().any(|(known, _)| *known == keyword)
+}
+
+/// Default delay between session steps.
+pub const STEP_INTERVAL: Duration = Duration::seconds(1);
+
+/// A rack or a region.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LocationSpec {
+    pub is_region: bool,
+    pub name: String,
+    pub nodes: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LoadSource {
+    Pattern(String),
+    List(Vec<String>),
+    File {
+        name: String,
+        /// One-based index or header name.
+        column: String,
+    },
+}
+
+/// Keys to preload.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoadSpec {
+    /// For which cluster; all if `None`.
+    pub cluster: Option<String>,
+    pub count: u32,
+    /// The size of the full key set, if `count` is a sample.
+    pub sampled_from: Option<u64>,
+    pub source: LoadSource,
+    pub value_bytes: u32,
+}
+
+impl LoadSpec {
+    /// With a million hashed keys, shares are accurate to 0.1 % at 95 % confidence.
+    #[must_use]
+    pub fn sampling_notice(&self) -> Option<String> {
+        let [count, total] =
+            [self.count.into(), self.sampled_from?].map(|it| Number::count(it).format());
+        Some(alloc::format!(
+            "A sample: the first {count} keys stand for {total}. Where keys are hashed, a share of them is right within 0.1 %; counts and bytes are those of the sample."
+        ))
+    }
+}
+
+/// A `traffic` statement. The operation mix is in parts per million; the remainder is deletes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TrafficSpec {
+    pub name: String,
+    /// For which cluster; all if `None`.
+    pub cluster: Option<String>,
+    /// Total operations per second, in millionths.
+    pub rate: u64,
+    /// Mean think time. If set, the loop is closed and `rate` is ignored.
+    pub think_time: Option<Duration>,
+    pub gets: u32,
+    pub puts: u32,
+    pub appends: u32,
+    pub swaps: u32,
+    pub scans: u32,
+    pub writes: WritePattern,
+    pub distribution: KeyDistribution,
+    /// Defaults to the number of loaded keys.
+    pub key_count: Option<u32>,
+    pub clients: u32,
+    pub value_bytes: Option<u32>,
+}
+
+/// When a statement executes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum When {
+    Start,
+    At(Time),
+    Every {
+        every: Duration,
+        from: Time,
+        /// Until when; to the end if `None`.
+        until: Option<Time>,
+    },
+    /// Triggered by an event.
+    On {
+        /// Any node if `None`.
+        node: Option<String>,
+        event: String,
+        /// Fires on every occurrence, not only the first.
+        repeats: bool,
+        delay: Duration,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Statement {
+    /// Byte range in the source.
+    pub span: (u32, u32),
+    /// One-based.
+    pub line: u32,
+    pub when: When,
+    pub command: Command,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Command {
+    Crash(Vec<String>),
+    Restart(Vec<String>),
+    Pause(Vec<String>),
+    Resume(Vec<String>),
+    /// Crashes nodes and erases their disks.
+    Wipe(Vec<String>),
+    Corrupt(Vec<String>),
+    /// Makes the next crash tear in-flight writes.
+    Tear(Vec<String>),
+    /// Shifts wall clocks, in microseconds.
+    Skew(Vec<String>, i64),
+    /// Sets clock drift, in parts per million.
+    Drift(Vec<String>, i32),
+    Disk(Vec<String>, DiskChange),
+    /// Sets processing costs and network card bandwidth.
+    Node(Vec<String>, NodeCostChange),
+    /// Partitions the network; an empty side means all other nodes.
+    Partition {
+        left: Vec<String>,
+        right: Vec<String>,
+        /// Only from left to right.
+        one_way: bool,
+    },
+    /// Heals all partitions.
+    Heal,
+    /// Changes link properties. An empty side means all other nodes; two empty sides mean all
+    /// links.
+    Link {
+        from: Vec<String>,
+        to: Vec<String>,
+        bidirectional: bool,
+        change: LinkChange,
+    },
+    /// Drops, delays or duplicates an in-flight message.
+    Intercept {
+        from: String,
+        to: String,
+        /// One-based position on the link, by arrival time.
+        number: u32,
+        action: MessageFault,
+    },
+    /// Modifies an in-flight message.
+    Mutate {
+        from: String,
+        to: String,
+        /// One-based position on the link, by arrival time.
+        number: u32,
+        mutation: MessageMutation,
+    },
+    /// Adds nodes with this weight, in hundredths.
+    Join(Vec<String>, u32),
+    AddLearner(Vec<String>),
+    Leave(Vec<String>),
+    /// Give nodes another weight, in hundredths.
+    Weight(Vec<String>, u32),
+    /// Splits a range at the key.
+    Split(Subject, String),
+    /// Merges the range that starts at the key into its predecessor.
+    Merge(Subject, String),
+    /// Moves a key's partition to the named node.
+    Move(Subject, String, String),
+    /// Shows partition pruning for a query.
+    Explain(Subject, Vec<Condition>),
+    /// Client and key.
+    Get(String, String),
+    /// Client, key and value.
+    Put(String, String, String),
+    /// Client and key.
+    Delete(String, String),
+    /// Client, atomic batch and mode.
+    Batch(String, Vec<Op>, Option<OperationMode>),
+    Lab(TargetedCommand),
+    Traffic(TrafficSpec),
+    StopTraffic(String),
+    Nemesis(NemesisSpec),
+    /// Show a caption.
+    Say(String),
+    /// End the run.
+    Stop,
+}
+
+impl Command {
+    /// Whether the command is a step of a session, such as `t1: commit`.
+    #[must_use]
+    pub fn is_step(&self) -> bool {
+        matches!(self, Self::Lab(it) if it.command.session().is_some())
+    }
+}
+
+/// Changes to a disk profile; `None` leaves a property unchanged.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DiskChange {
+    /// How long a write takes.
+    pub write: Option<DelayDistribution>,
+    /// How long a sync takes.
+    pub sync: Option<DelayDistribution>,
+    /// How many syncs run at once.
+    pub depth: Option<u32>,
+    /// Whether one sync covers all that was written before it began.
+    pub group_commit: Option<bool>,
+    /// Bytes a second; 0 for no limit.
+    pub bandwidth: Option<u64>,
+    /// Delay between acknowledging a write and making it durable; `Some(None)` for an honest disk.
+    pub durability_lag: Option<Option<Duration>>,
+    /// Capacity in bytes; `Some(None)` for no limit.
+    pub size: Option<Option<u64>>,
+    /// Failing writes, in parts per million.
+    pub failure_rate: Option<u32>,
+}
+
+/// An `expect` statement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Expectation {
+    /// Byte range in the source.
+    pub span: (u32, u32),
+    pub text: String,
+    pub negated: bool,
+    pub quantifier: TemporalQuantifier,
+    pub assertion: Assertion,
+}
+
+/// When an expectation must hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TemporalQuantifier {
+    AtEnd,
+    Always,
+    Sometimes,
+    /// From some point until the end, optionally starting within this time of the last fault.
+    Eventually(Option<Duration>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Assertion {
+    Invariant(String, Subject),
+    Metric { metric: MetricName, comparison: Comparison, expected: Expected },
+}
+
+/// A lab-specific command with its targets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TargetedCommand {
+    pub cluster: Subject,
+    /// Target nodes; all if empty.
+    pub names: Vec<String>,
+    pub keyword: &'static str,
+    pub command: LabCommand,
+}
+
+/// A cluster or node name; `None` means all clusters.
+pub type Subject = Option<String>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MetricName {
+    pub keyword: String,
+    pub subject: Subject,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Comparison {
+    Less,
+    AtMost,
+    Equal,
+    NotEqual,
+    AtLeast,
+    Greater,
+    Within,
+}
+
+/// The right-hand side of a comparison. Constants are in millionths.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Expected {
+    Number(i64),
+    /// A range, both ends included.
+    Range(i64, i64),
+    Metric(MetricName),
+}

@@ -1,0 +1,174 @@
+//! Estimates a scenario's placement cost before it runs. A few lines can demand hours of work, so
+//! statements over budget are reported and dropped.
+
+use super::ast::{ClusterSpec, Command, LoadSource, Scenario, Statement, When};
+use super::parse::MAX_DIAGNOSTICS;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::Time;
+use shardlab_base::number::Number;
+use shardlab_base::text::Diagnostic;
+use shardlab_base::text::reader::Reader;
+use shardlab_base::text::token::Line;
+use shardlab_placement::strategy::PlacementCost;
+
+/// Budget in steps, each one probe of a node, ring point or slot. At 1 to 3 ns per step, this is
+/// about 10 s natively and 30 s in a browser.
+pub const MAX_PLACEMENT_COST: u64 = 5_000_000_000;
+/// Steps to preload one key replica; dominated by random memory access.
+const PRELOAD_COST: u64 = 1_000;
+/// Steps to examine one key replica after a map change.
+const RESCAN_COST: u64 = 300;
+pub const MAX_REPEATS: u64 = 10_000;
+
+pub(super) fn check(
+    scenario: &mut Scenario,
+    lines: &[Line<'_>],
+    diagnostics: &mut Vec<Diagnostic>,
+) {
+    let mut total = startup_cost(scenario);
+    if total > MAX_PLACEMENT_COST {
+        let is_load = |line: &&Line<'_>| line.tokens.first().is_some_and(|it| it.raw == "load");
+        if let Some(line) = lines.iter().find(is_load) {
+            let mut reader = Reader::new(line, diagnostics);
+            let whole = reader.statement_span();
+            let message = format!(
+                "To place and load these keys in all clusters takes about {} steps; a scenario has at most {}. \
+                 Nothing was loaded.",
+                Number::count(total).format(),
+                Number::count(MAX_PLACEMENT_COST).format()
+            );
+            reader.error_at(whole, message, None);
+        }
+        scenario.loads.clear();
+        total = startup_cost(scenario);
+    }
+    let mut dropped = Vec::new();
+    for (index, statement) in scenario.statements.iter().enumerate() {
+        let (requested, unit_cost) =
+            (repeats(scenario, statement), command_cost(scenario, &statement.command));
+        let times = requested.min(MAX_REPEATS);
+        if requested > MAX_REPEATS {
+            let message =
+                format!("This would happen {requested} times; the first {MAX_REPEATS} are done.");
+            report(diagnostics, statement, message, true);
+        }
+        let cost = unit_cost.saturating_mul(times);
+        if total.saturating_add(cost) <= MAX_PLACEMENT_COST {
+            total += cost;
+            continue;
+        }
+        let shown = |steps: u64| Number::count(steps).format();
+        let before = match total {
+            0 => String::new(),
+            total => format!(", beside {} before it", shown(total)),
+        };
+        let message = format!(
+            "This takes about {} steps of placing and moving keys, {} each time{before}; a scenario has at most \
+             {} in all. It is left out.",
+            shown(cost),
+            shown(unit_cost),
+            shown(MAX_PLACEMENT_COST)
+        );
+        report(diagnostics, statement, message, false);
+        dropped.push(index);
+    }
+    let mut index = 0;
+    scenario.statements.retain(|_| {
+        index += 1;
+        !dropped.contains(&(index - 1))
+    });
+}
+
+fn report(
+    diagnostics: &mut Vec<Diagnostic>,
+    statement: &Statement,
+    message: alloc::string::String,
+    is_warning: bool,
+) {
+    if diagnostics.len() < MAX_DIAGNOSTICS {
+        let ((startup_cost, end), line) = (statement.span, statement.line);
+        diagnostics.push(Diagnostic {
+            line,
+            start: startup_cost,
+            end,
+            message,
+            suggestion: None,
+            is_warning,
+        });
+    }
+}
+
+fn key_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
+    let loads = scenario.loads.iter();
+    let matching =
+        loads.filter(|load| load.cluster.as_ref().is_none_or(|name| *name == cluster.name));
+    matching
+        .map(|load| match &load.source {
+            LoadSource::List(keys) => keys.len() as u64,
+            LoadSource::Pattern(_) | LoadSource::File { .. } => u64::from(load.count),
+        })
+        .sum()
+}
+
+fn placement_cost(cluster: &ClusterSpec) -> Option<PlacementCost> {
+    cluster.kind.capabilities().placement_cost(&cluster.common)
+}
+
+fn replica_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
+    key_count(scenario, cluster)
+        .saturating_mul(cluster.kind.capabilities().preloaded_replicas(&cluster.common).into())
+}
+
+fn startup_cost(scenario: &Scenario) -> u64 {
+    let clusters = scenario.clusters.iter();
+    let unit_cost = clusters.filter_map(|it| {
+        let preload = replica_count(scenario, it).saturating_mul(PRELOAD_COST);
+        Some(placement_cost(it)?.initial(key_count(scenario, it)).saturating_add(preload))
+    });
+    unit_cost.fold(0, u64::saturating_add)
+}
+
+/// Cost of one execution, which places all keys of the affected clusters again.
+fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
+    let names: Vec<&str> = match command {
+        Command::Join(names, _)
+        | Command::Leave(names)
+        | Command::Weight(names, _)
+        | Command::Restart(names) => names.iter().map(alloc::string::String::as_str).collect(),
+        Command::Split(of, _) | Command::Merge(of, _) | Command::Move(of, ..) => {
+            alloc::vec![of.as_deref().unwrap_or("")]
+        }
+        _ => return 0,
+    };
+    let mut total = 0_u64;
+    for name in names {
+        let cluster = name.split_once('.').map_or(name, |(cluster, _)| cluster);
+        let known = scenario.clusters.iter().any(|it| !it.name.is_empty() && it.name == cluster);
+        for it in scenario.clusters.iter().filter(|it| !known || it.name == cluster) {
+            let recompute = match command {
+                // A restart leaves the map unchanged, but the node must catch up.
+                Command::Restart(_) => 0,
+                _ => {
+                    placement_cost(it).map_or(0, |cost| cost.after_change(key_count(scenario, it)))
+                }
+            };
+            let rescan = replica_count(scenario, it).saturating_mul(RESCAN_COST);
+            total = total.saturating_add(recompute).saturating_add(rescan);
+        }
+    }
+    total
+}
+
+/// Static estimate of how often a statement executes.
+fn repeats(scenario: &Scenario, statement: &Statement) -> u64 {
+    let When::Every { every, from, until } = &statement.when else { return 1 };
+    let end = scenario.end.unwrap_or(Time::NEVER);
+    // Without `end`, a run stops a few seconds after its last statement.
+    let until = until.unwrap_or(if end == Time::NEVER { *from } else { end }).min(end);
+    match until.0.checked_sub(from.0) {
+        Some(span) => span / every.0.max(1) + 1,
+        None => 0,
+    }
+}

@@ -1,0 +1,177 @@
+//! Parses untimed declarations: metadata, clusters, loads and expectations.
+
+use super::ast::{LoadSource, LoadSpec, LocationSpec, Scenario};
+use super::cluster::parse_cluster;
+use super::expectation::parse_expectation;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::text::quantity::{Unit, quantity};
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::{Duration, Time};
+
+/// Limit across all loads.
+pub const MAX_KEYS: u64 = 1_000_000;
+/// The largest key set that a sample may represent.
+const MAX_SAMPLED_KEYS: u64 = 100_000_000_000;
+pub const MAX_VALUE_BYTES: u64 = 100_000_000;
+const MAX_RUN_DURATION: Duration = Duration::seconds(24 * 3_600);
+
+/// Returns false if the next statement is not a declaration.
+pub(super) fn parse_header(
+    reader: &mut Reader<'_, '_>,
+    scenario: &mut Scenario,
+) -> ParseResult<bool> {
+    match reader.peek_text() {
+        "title" => {
+            reader.next_token();
+            scenario.title.clone_from(&reader.line().rest);
+        }
+        "summary" => {
+            reader.next_token();
+            scenario.summary.clone_from(&reader.line().rest);
+        }
+        "tags" => {
+            reader.next_token();
+            while let Some(token) = reader.next_token() {
+                if token.raw != "," {
+                    scenario.tags.push(String::from(token.unquoted()));
+                }
+            }
+        }
+        "seed" => {
+            reader.next_token();
+            let word = reader.word("a number")?;
+            match word.parse::<u64>() {
+                Ok(seed) => scenario.seed = seed,
+                Err(_) => return reader.fail(format!("{word} is not a whole number.")),
+            }
+        }
+        "end" => {
+            reader.next_token();
+            let end = reader.duration("when the run ends")?;
+            if end > MAX_RUN_DURATION {
+                return reader.fail(String::from("A run is at most a day long."));
+            }
+            scenario.end = Some(Time(end.0));
+        }
+        "vary" => super::vary::parse_vary(reader, scenario)?,
+        "group" => {
+            reader.next_token();
+            let name = String::from(reader.word("a name")?);
+            if !reader.accept(":") {
+                return reader.fail(String::from("A group is written so: group left: n1 n2"));
+            }
+            let members = reader.names("the nodes of the group")?;
+            scenario.groups.push((name, members));
+        }
+        "bug" => {
+            reader.next_token();
+            let bugs: Vec<_> = scenario.labs.bugs().collect();
+            match reader.next_token() {
+                Some(token) => match scenario.labs.bug(token.raw) {
+                    Some(bug) => scenario.bugs.push(bug),
+                    None => return reader.unknown("bug", token, &bugs),
+                },
+                None => {
+                    let keywords: Vec<&str> = bugs.iter().map(|(word, _)| *word).collect();
+                    return reader.fail(format!("Which one? There are: {}.", keywords.join(", ")));
+                }
+            }
+        }
+        "rack" | "region" => parse_location(reader, scenario)?,
+        word if scenario.labs.declares_cluster(word) => parse_cluster(reader, scenario)?,
+        "table" | "groups" | "query" | "scan" => super::table::parse_statement(reader, scenario)?,
+        "load" => parse_load(reader, scenario)?,
+        "expect" => parse_expectation(reader, scenario)?,
+        _ => return Ok(false),
+    }
+    Ok(true)
+}
+
+/// `rack r1: n1 n2` or `region eu: n1 n2`
+fn parse_location(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
+    let is_region = reader.word("rack or region")? == "region";
+    let name = String::from(reader.word("a name")?);
+    if !reader.accept(":") {
+        return reader.fail(String::from("Nodes stand somewhere so: rack r1: n1 n2"));
+    }
+    let nodes = reader.names("the nodes that stand there")?;
+    scenario.locations.push(LocationSpec { is_region, name, nodes });
+    Ok(())
+}
+
+/// `load 100000 keys "user:{n}", values 1kB`, `load these ann bob`, `load file "users.csv" column 2`
+fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
+    reader.next_token();
+    let named = reader.peek_second().is_some_and(|token| token.raw == ":");
+    let cluster = if named { Some(String::from(reader.word("a cluster")?)) } else { None };
+    reader.accept(":");
+    let loaded: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
+    let mut spec = LoadSpec {
+        cluster,
+        count: 0,
+        sampled_from: None,
+        source: LoadSource::Pattern(String::from("user:{n}")),
+        value_bytes: 100,
+    };
+    match reader.peek_text() {
+        "these" => {
+            reader.next_token();
+            let mut keys = Vec::new();
+            while reader.peek().is_some_and(|token| token.raw != ",") {
+                keys.push(String::from(reader.text("a key")?));
+            }
+            if keys.is_empty() {
+                return reader.fail(String::from("Which keys? Such as: load these ann bob carol"));
+            }
+            spec.count = keys.len() as u32;
+            spec.source = LoadSource::List(keys);
+        }
+        "file" => {
+            reader.next_token();
+            let name = String::from(reader.text("the name of a file, such as \"users.csv\"")?);
+            let column = if reader.accept("column") {
+                String::from(reader.text("the number or the name of a column")?)
+            } else {
+                String::from("1")
+            };
+            spec.source = LoadSource::File { name, column };
+        }
+        _ => {
+            let remaining = MAX_KEYS.saturating_sub(loaded).max(1);
+            // Only the first load may be sampled: sampling distorts the proportions between loads.
+            let count = reader.count(
+                "a number of keys",
+                1,
+                if loaded == 0 { MAX_SAMPLED_KEYS } else { remaining },
+            )?;
+            (spec.count, spec.sampled_from) =
+                (count.min(remaining) as u32, (count > remaining).then_some(count));
+            if let Some(notice) = spec.sampling_notice() {
+                reader.warn(notice);
+            }
+            reader.accept("keys");
+            let has_pattern = reader.peek().is_some_and(|token| token.raw != ",");
+            if has_pattern {
+                let text = reader.text("the text of a key, such as \"user:{n}\"")?;
+                spec.source = LoadSource::Pattern(String::from(text));
+            }
+        }
+    }
+    while reader.accept(",") {
+        match reader.word("values and their size")? {
+            "values" | "value" => {
+                spec.value_bytes = reader.bytes("the size of a value", MAX_VALUE_BYTES)? as u32;
+            }
+            other => return reader.fail(format!("\"{other}\" should be: values 1kB.")),
+        }
+    }
+    scenario.loads.push(spec);
+    Ok(())
+}
+
+#[must_use]
+pub fn is_number(word: &str) -> bool {
+    quantity(word).is_some_and(|quantity| quantity.unit == Unit::Plain)
+}

@@ -1,0 +1,351 @@
+//! Generates a fault schedule: faults and their recoveries, within the cluster's fault tolerance.
+
+use super::targets::NemesisTargets;
+use super::{MAX_FAULTS, MIX, NemesisSpec};
+use crate::scenario::keywords::NEMESIS_FAULTS;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Rng, Time};
+
+#[derive(Clone, Copy, Debug, Default)]
+struct NodeFaults {
+    /// Crashed or paused.
+    down_until: Time,
+    disk_lost_until: Time,
+    /// The disk may hold acknowledged writes that are not durable.
+    unsynced_until: Time,
+}
+
+struct FaultSchedule {
+    commands: Vec<(Time, u32, String)>,
+    nodes: Vec<NodeFaults>,
+    partitioned_until: Time,
+    link_fault_until: Time,
+    lossy_until: Time,
+    /// Nodes that have joined and not left.
+    added_nodes: Vec<String>,
+    joined: usize,
+    /// The smallest membership ever requested.
+    min_members: usize,
+    leader_fault_until: Time,
+}
+
+impl FaultSchedule {
+    fn push(&mut self, at: Time, text: String) {
+        self.commands.push((at, self.commands.len() as u32, text));
+    }
+
+    /// True if one more disk may be lost now.
+    fn tolerates_disk_loss(&self, targets: &NemesisTargets, index: usize, at: Time) -> bool {
+        // A node that was down lacks writes until it has caught up.
+        let catch_up = CATCH_UP_TIME;
+        let is_lagging = |node: &NodeFaults| {
+            targets.skips_down_replicas
+                && node.down_until + catch_up > at
+                && node.down_until > Time::ZERO
+        };
+        let is_lost = |node: &NodeFaults| {
+            node.disk_lost_until > at || node.unsynced_until > at || is_lagging(node)
+        };
+        // During a partition or heartbeat loss, writes may be acknowledged without any given node.
+        let is_recent = |until: Time| until > Time::ZERO && until + catch_up > at;
+        if targets.skips_down_replicas
+            && (is_recent(self.partitioned_until) || is_recent(self.lossy_until))
+        {
+            return false;
+        }
+        let lost = (0..).zip(&self.nodes).filter(|(other, node)| *other != index && is_lost(node));
+        let tolerated = match targets.supports("members") {
+            true => targets.tolerated_disk_losses.min(self.min_members.saturating_sub(1) / 2),
+            false => targets.tolerated_disk_losses,
+        };
+        self.nodes[index].unsynced_until <= at && lost.count() < tolerated
+    }
+
+    fn add_outage(&mut self, index: usize, at: Time, end: Time, commands: [String; 2]) {
+        let [first, last] = commands;
+        self.push(at, first);
+        self.push(end, last);
+        self.nodes[index].down_until = end;
+    }
+
+    fn mark_disk_lost(&mut self, targets: &NemesisTargets, index: usize, end: Time) {
+        self.nodes[index].disk_lost_until =
+            targets.repair_time.map_or(Time::NEVER, |repair_time| end + repair_time);
+    }
+}
+
+/// The statements that a nemesis expands to, in time order.
+pub(super) fn generate_schedule(
+    spec: &NemesisSpec,
+    seed: u64,
+    number: u64,
+    targets: &NemesisTargets,
+) -> Vec<String> {
+    let nodes = &targets.nodes;
+    let mut rng = Rng::derive(seed, 0x6e65_6d65 + number);
+    let faults = select_faults(spec, targets, &mut rng);
+    let mut schedule = FaultSchedule {
+        commands: Vec::new(),
+        nodes: alloc::vec![NodeFaults::default(); nodes.len()],
+        partitioned_until: Time::ZERO,
+        link_fault_until: Time::ZERO,
+        lossy_until: Time::ZERO,
+        added_nodes: Vec::new(),
+        joined: 0,
+        min_members: nodes.len(),
+        leader_fault_until: Time::ZERO,
+    };
+    let mut at = spec.from;
+    let mut count = 0;
+    while at < spec.until && count < MAX_FAULTS && !nodes.is_empty() && !faults.is_empty() {
+        count += 1;
+        let fault = faults[rng.below(faults.len() as u64) as usize];
+        let end = at + Duration(rng.between(spec.duration.0.0, spec.duration.1.0));
+        let end = end.min(spec.until);
+        let index = rng.below(nodes.len() as u64) as usize;
+        if !(spec.targets_leader
+            && rng.bernoulli(500_000)
+            && add_leader_fault(fault, (at, end), &mut schedule, &mut rng))
+        {
+            add_fault(fault, (at, end), index, targets, &mut schedule, &mut rng);
+        }
+        at += Duration(rng.between(spec.interval.0.0, spec.interval.1.0).max(1_000));
+    }
+    if faults.contains(&"members") {
+        schedule.push(spec.until, format!("members {}", nodes.join(" ")));
+    }
+    let mut commands = schedule.commands;
+    commands.sort();
+    commands.into_iter().map(|(at, _, text)| format!("at {} {text}", format_time(at))).collect()
+}
+
+/// The named fault kinds, plus a nonempty random subset for `mix`.
+fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) -> Vec<&'static str> {
+    let mut faults: Vec<&'static str> =
+        spec.faults.iter().copied().filter(|keyword| *keyword != MIX).collect();
+    if faults.len() == spec.faults.len() {
+        return faults;
+    }
+    let all = NEMESIS_FAULTS.iter().map(|(keyword, _)| *keyword);
+    let known: Vec<&'static str> = all
+        .filter(|keyword| *keyword != MIX && targets.supports(keyword) && !faults.contains(keyword))
+        .collect();
+    let share = rng.between(150_000, 700_000) as u32;
+    let before = faults.len();
+    faults.extend(known.iter().copied().filter(|_| rng.bernoulli(share)));
+    if faults.len() == before
+        && let Some(keyword) = known.get(rng.below(known.len().max(1) as u64) as usize)
+    {
+        faults.push(keyword);
+    }
+    faults
+}
+
+/// Assumed time for a replica to receive the writes that it missed.
+const CATCH_UP_TIME: Duration = Duration::millis(5_000);
+
+/// Returns false if the fault cannot target the leader, or overlaps an earlier one.
+fn add_leader_fault(
+    fault: &str,
+    (at, end): (Time, Time),
+    schedule: &mut FaultSchedule,
+    rng: &mut Rng,
+) -> bool {
+    if schedule.leader_fault_until > at
+        || (matches!(fault, "cut" | "one-way") && schedule.partitioned_until > at)
+    {
+        return false;
+    }
+    let [first, last] = match fault {
+        "crash" => [String::from("crash leader"), String::from("restart leader")],
+        "pause" => [String::from("pause leader"), String::from("resume leader")],
+        "cut" => [String::from("cut leader | others"), String::from("heal")],
+        "one-way" => {
+            let outbound = rng.bernoulli(500_000);
+            let cut = if outbound { "cut leader -> others" } else { "cut others -> leader" };
+            [String::from(cut), String::from("heal")]
+        }
+        _ => return false,
+    };
+    if matches!(fault, "cut" | "one-way") {
+        schedule.partitioned_until = end;
+    }
+    schedule.push(at, first);
+    schedule.push(end, last);
+    schedule.leader_fault_until = end;
+    true
+}
+
+/// Adds a fault, unless it overlaps one of its kind or exceeds the cluster's fault tolerance.
+fn add_fault(
+    fault: &str,
+    (at, end): (Time, Time),
+    index: usize,
+    targets: &NemesisTargets,
+    schedule: &mut FaultSchedule,
+    rng: &mut Rng,
+) {
+    let nodes = &targets.nodes;
+    let node = &nodes[index];
+    let is_up = schedule.nodes[index].down_until <= at;
+    // Never crash a node whose disk lies about fsync: no protocol tolerates that.
+    let may_crash = is_up && schedule.nodes[index].unsynced_until <= at;
+    match fault {
+        "crash" if may_crash => {
+            schedule.add_outage(
+                index,
+                at,
+                end,
+                [format!("crash {node}"), format!("restart {node}")],
+            );
+        }
+        "pause" if is_up => {
+            schedule.add_outage(
+                index,
+                at,
+                end,
+                [format!("pause {node}"), format!("resume {node}")],
+            );
+        }
+        "tear" if may_crash => {
+            schedule.push(at, format!("tear {node}"));
+            schedule.add_outage(
+                index,
+                at,
+                end,
+                [format!("crash {node}"), format!("restart {node}")],
+            );
+        }
+        // The first write that does not fit stops the process. It starts again once there is room.
+        "full" if may_crash => {
+            let size =
+                targets.disk_sizes[index].map_or(String::from("none"), |size| format!("{size}B"));
+            schedule.push(at, format!("disk {node} full"));
+            schedule.push(end, format!("disk {node} size {size}"));
+            schedule.push(end, format!("restart {node}"));
+            schedule.nodes[index].down_until = end;
+        }
+        "wipe" if may_crash && schedule.tolerates_disk_loss(targets, index, at) => {
+            schedule.add_outage(
+                index,
+                at,
+                end,
+                [format!("wipe {node}"), format!("restart {node}")],
+            );
+            schedule.mark_disk_lost(targets, index, end);
+        }
+        // Corruption is detected on restart.
+        "corrupt" if may_crash && schedule.tolerates_disk_loss(targets, index, at) => {
+            schedule.add_outage(
+                index,
+                at,
+                end,
+                [format!("corrupt {node}"), format!("restart {node}")],
+            );
+            schedule.mark_disk_lost(targets, index, end);
+        }
+        "lie" if may_crash && schedule.tolerates_disk_loss(targets, index, at) => {
+            let lag = Duration(rng.between(1_000, 200_000));
+            schedule.push(at, format!("disk {node} lie {}", format_time(Time(lag.0))));
+            schedule.push(end, format!("disk {node} honest"));
+            schedule.nodes[index].unsynced_until = end + lag + Duration::millis(500);
+            schedule.nodes[index].down_until = end;
+        }
+        "blackout"
+            if schedule
+                .nodes
+                .iter()
+                .all(|node| node.down_until <= at && node.unsynced_until <= at) =>
+        {
+            let all = nodes.join(" ");
+            schedule.push(at, format!("crash {all}"));
+            schedule.push(end, format!("restart {all}"));
+            for node in &mut schedule.nodes {
+                node.down_until = end;
+            }
+        }
+        "cut" | "one-way" if schedule.partitioned_until <= at && nodes.len() > 1 => {
+            let mut left: Vec<&str> = Vec::new();
+            let mut right: Vec<&str> = Vec::new();
+            for (other, name) in nodes.iter().enumerate() {
+                let here = other == index || rng.bernoulli(400_000);
+                if here { left.push(name) } else { right.push(name) }
+            }
+            if right.is_empty() {
+                right.extend(left.pop());
+            }
+            let sign = if fault == "cut" { "|" } else { "->" };
+            schedule.push(at, format!("cut {} {sign} {}", left.join(" "), right.join(" ")));
+            schedule.push(end, String::from("heal"));
+            schedule.partitioned_until = end;
+        }
+        "lose" | "duplicate" | "reorder" if schedule.link_fault_until <= at => {
+            let share = rng.between(5, 30);
+            schedule.push(at, format!("{fault} {share}%"));
+            schedule.push(end, format!("{fault} 0%"));
+            schedule.link_fault_until = end;
+            if fault == "lose" {
+                schedule.lossy_until = end;
+            }
+        }
+        "slow" => {
+            schedule.push(at, format!("slow {node} {}x", rng.between(5, 50)));
+            schedule.push(end, format!("slow {node} 1x"));
+        }
+        "double" if nodes.len() > 1 => {
+            let other = (index as u64 + rng.between(1, nodes.len() as u64 - 1)) as usize;
+            let to = &nodes[other % nodes.len()];
+            schedule.push(at, format!("duplicate {node} -> {to}"));
+            schedule.push(at, format!("delay {node} -> {to} by {}ms", rng.between(1, 1_000)));
+        }
+        "skew" => {
+            let by = rng.between(1, 200);
+            let sign = if rng.bernoulli(500_000) { "-" } else { "" };
+            schedule.push(at, format!("skew {node} {sign}{by}ms"));
+        }
+        "jump" => {
+            let by = rng.between(1, 60);
+            let sign = if rng.bernoulli(500_000) { "-" } else { "" };
+            schedule.push(at, format!("skew {node} {sign}{by}s"));
+        }
+        "transfer" => schedule.push(at, format!("transfer leader to {node}")),
+        "campaign" => schedule.push(at, format!("campaign {node}")),
+        "members" => {
+            let members: Vec<usize> = (0..nodes.len())
+                .filter(|other| *other == index || rng.bernoulli(700_000))
+                .collect();
+            // A majority of the new membership must have intact disks.
+            let is_lost = |other: &&usize| {
+                let node = &schedule.nodes[**other];
+                node.disk_lost_until > at || node.unsynced_until > at
+            };
+            let lost = members.iter().filter(is_lost).count();
+            if 2 * lost < members.len() {
+                let names: Vec<&str> = members.iter().map(|other| nodes[*other].as_str()).collect();
+                schedule.push(at, format!("members {}", names.join(" ")));
+                schedule.min_members = schedule.min_members.min(members.len());
+            }
+        }
+        "snapshot" => schedule.push(at, format!("snapshot {node}")),
+        "join" if schedule.joined < MAX_JOINS => {
+            schedule.joined += 1;
+            let added = format!("n{}", nodes.len() + schedule.joined);
+            schedule.push(at, format!("join {added}"));
+            schedule.added_nodes.push(added);
+        }
+        "leave" => {
+            if let Some(added) = schedule.added_nodes.pop() {
+                schedule.push(at, format!("leave {added}"));
+            }
+        }
+        _ => {}
+    }
+}
+
+const MAX_JOINS: usize = 2;
+
+fn format_time(at: Time) -> String {
+    format!("{}ms", at.0 / 1_000)
+}

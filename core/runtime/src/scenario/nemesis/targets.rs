@@ -1,0 +1,139 @@
+//! The nodes that a nemesis targets, and their fault tolerance.
+
+use super::{MIX, NemesisSpec};
+use crate::client::OpKind;
+use crate::lab::ScenarioActivity;
+use crate::scenario::ast::{Command, Scenario, Statement, When};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::Duration;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct NemesisTargets {
+    /// Names of the initial nodes.
+    pub(super) nodes: Vec<String>,
+    /// The supported subset of `LAB_SPECIFIC_FAULTS`.
+    pub(super) lab_faults: Vec<&'static str>,
+    pub(super) supports_join: bool,
+    pub(super) tolerated_disk_losses: usize,
+    /// Time to re-replicate a lost disk; `None` without automatic repair.
+    pub(super) repair_time: Option<Duration>,
+    /// Writes are acknowledged without replicas that are down.
+    pub(super) skips_down_replicas: bool,
+    pub(super) uses_wall_clock: bool,
+    pub(super) may_crash: bool,
+    /// Initial capacity of each node's disk, in bytes.
+    pub(super) disk_sizes: Vec<Option<u64>>,
+}
+
+impl NemesisTargets {
+    pub(super) fn of(scenario: &Scenario) -> Self {
+        let node_count =
+            scenario.active_clusters().map(|cluster| cluster.common.nodes).max().unwrap_or(0);
+        let known = |fault: &&str| {
+            scenario.active_clusters().any(|it| it.kind.lab().faults.contains(fault))
+        };
+        let mut targets = Self {
+            nodes: (1..=node_count).map(|number| format!("n{number}")).collect(),
+            lab_faults: LAB_SPECIFIC_FAULTS.iter().copied().filter(known).collect(),
+            supports_join: scenario.active_clusters().any(|it| it.kind.lab().supports_join),
+            tolerated_disk_losses: usize::MAX,
+            repair_time: scenario
+                .active_clusters()
+                .map(|it| it.kind.capabilities().repair_time())
+                .min()
+                .flatten(),
+            skips_down_replicas: scenario
+                .active_clusters()
+                .any(|it| it.kind.lab().skips_down_replicas),
+            uses_wall_clock: scenario
+                .active_clusters()
+                .any(|it| it.kind.capabilities().uses_wall_clock(&it.common, activity(scenario))),
+            may_crash: may_crash(scenario),
+            disk_sizes: alloc::vec![None; node_count as usize],
+        };
+        for statement in &scenario.statements {
+            let (When::Start, Command::Disk(names, change)) = (&statement.when, &statement.command)
+            else {
+                continue;
+            };
+            for (size, node) in targets.disk_sizes.iter_mut().zip(&targets.nodes) {
+                if names.is_empty() || names.contains(node) {
+                    *size = change.size.unwrap_or(*size);
+                }
+            }
+        }
+        for cluster in scenario.active_clusters() {
+            let Some(tolerated_disk_losses) =
+                cluster.kind.capabilities().tolerated_disk_losses(&cluster.common)
+            else {
+                continue;
+            };
+            targets.tolerated_disk_losses =
+                targets.tolerated_disk_losses.min(tolerated_disk_losses as usize);
+        }
+        targets
+    }
+
+    pub(super) fn supports(&self, fault: &str) -> bool {
+        match fault {
+            "join" | "leave" => self.supports_join,
+            _ => !LAB_SPECIFIC_FAULTS.contains(&fault) || self.lab_faults.contains(&fault),
+        }
+    }
+}
+
+fn activity(scenario: &Scenario) -> ScenarioActivity {
+    let mut activity = ScenarioActivity::default();
+    for statement in &scenario.statements {
+        match &statement.command {
+            Command::Delete(..) => activity.deletes = true,
+            Command::Batch(_, ops, _) => {
+                activity.deletes |= ops.iter().any(|op| op.verb == OpKind::Delete);
+            }
+            Command::Traffic(it) => {
+                activity.deletes |=
+                    it.gets + it.puts + it.appends + it.swaps + it.scans < 1_000_000;
+            }
+            Command::Join(..)
+            | Command::AddLearner(_)
+            | Command::Leave(_)
+            | Command::Weight(..)
+            | Command::Split(..)
+            | Command::Merge(..)
+            | Command::Move(..) => activity.moves = true,
+            Command::Nemesis(spec) => {
+                let moving = |fault: &&str| matches!(*fault, "join" | "leave" | MIX);
+                activity.moves |= spec.faults.iter().any(moving);
+            }
+            _ => {}
+        }
+    }
+    activity
+}
+
+/// Whether a node crashes explicitly, or through a nemesis under some seed.
+fn may_crash(scenario: &Scenario) -> bool {
+    let nemeses = scenario.statements.iter().filter_map(|it| match &it.command {
+        Command::Nemesis(spec) => Some((it.line, spec)),
+        _ => None,
+    });
+    let nemeses: Vec<(u32, &NemesisSpec)> = nemeses.collect();
+    let faults = || nemeses.iter().flat_map(|(_, spec)| &spec.faults);
+    let crashes_explicitly = |statement: &Statement| match &statement.command {
+        // Generated statements depend on the seed.
+        _ if nemeses.iter().any(|(line, _)| *line == statement.line) => false,
+        Command::Crash(_) | Command::Restart(_) | Command::Wipe(_) => true,
+        Command::Disk(_, change) => {
+            change.failure_rate.is_some_and(|share| share > 0) || change.size.flatten().is_some()
+        }
+        _ => false,
+    };
+    faults().any(|fault| CRASHING_FAULTS.contains(fault))
+        || scenario.statements.iter().any(crashes_explicitly)
+}
+
+const CRASHING_FAULTS: [&str; 7] = ["crash", "tear", "full", "wipe", "corrupt", "blackout", MIX];
+
+const LAB_SPECIFIC_FAULTS: [&str; 4] = ["transfer", "members", "snapshot", "campaign"];

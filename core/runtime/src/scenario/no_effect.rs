@@ -1,0 +1,257 @@
+//! Warns about statements that are valid but have no effect on the scenario's clusters.
+
+use super::ast::{Command, LoadSource, Scenario, Statement, Subject, TargetedCommand};
+use super::check::{report, span_of, statement_diagnostic};
+use crate::lab::ClusterSpec;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::text::reader::Reader;
+use shardlab_base::text::{Diagnostic, Line};
+use shardlab_placement::Strategy;
+
+pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
+    if scenario.cluster_names().next().is_none() {
+        return;
+    }
+    for statement in &scenario.statements {
+        check_target_exists(scenario, statement, lines, diagnostics);
+        let misuse = super::replica_groups::misuse_warning(scenario, statement);
+        if let Some(message) = misuse.or_else(|| no_effect_reason(scenario, &statement.command)) {
+            report(diagnostics, statement_diagnostic(statement, message, true));
+        }
+    }
+    check_bugs(scenario, lines, diagnostics);
+    check_loads(scenario, lines, diagnostics);
+}
+
+fn check_target_exists(
+    scenario: &Scenario,
+    statement: &Statement,
+    lines: &[Line<'_>],
+    diagnostics: &mut Vec<Diagnostic>,
+) {
+    let (what, name, known) = match &statement.command {
+        Command::Split(Some(subject), _)
+        | Command::Merge(Some(subject), _)
+        | Command::Move(Some(subject), ..)
+        | Command::Explain(Some(subject), _)
+        | Command::Lab(TargetedCommand { cluster: Some(subject), .. }) => {
+            ("cluster", subject, scenario.cluster_names().any(|it| it == subject))
+        }
+        Command::Traffic(traffic) => match &traffic.cluster {
+            Some(subject) => ("cluster", subject, scenario.cluster_names().any(|it| it == subject)),
+            None => return,
+        },
+        Command::StopTraffic(name) => {
+            let declares = |other: &Statement| matches!(&other.command, Command::Traffic(traffic) if traffic.name == *name);
+            ("traffic", name, scenario.statements.iter().any(declares))
+        }
+        _ => return,
+    };
+    if known {
+        return;
+    }
+    let (start, end) = span_of(lines, statement, name);
+    let message = format!("There is no {what} \"{name}\" here.");
+    let line = statement.line;
+    report(
+        diagnostics,
+        Diagnostic { line, start, end, message, suggestion: None, is_warning: false },
+    );
+}
+
+/// Returns `None` if the command has an effect, or if another check reports it.
+fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
+    let targets = |subject: &Subject| {
+        let subject = subject.clone();
+        let all = scenario.clusters.iter();
+        all.filter(move |cluster| subject.as_deref().is_none_or(|subject| subject == cluster.name))
+    };
+    let has_clients = |cluster: &ClusterSpec| cluster.kind.lab().has_clients;
+    // Placement analyses are handled by `check::unknown_names`.
+    if super::check::needs_machines(command)
+        && scenario.clusters.iter().any(|cluster| cluster.kind.lab().has_machines)
+        && !scenario.clusters.iter().any(has_clients)
+        && matches!(
+            command,
+            Command::Get(..) | Command::Put(..) | Command::Delete(..) | Command::Traffic(_)
+        )
+    {
+        let hint = scenario.clusters.iter().find_map(|it| it.kind.lab().traffic_hint);
+        let hint = match (command, hint) {
+            (Command::Traffic(_), Some(text)) => format!(". {text}"),
+            _ => String::new(),
+        };
+        return Some(format!("Clients do nothing here: {}{hint}", no_store_hint(scenario)));
+    }
+    if let Command::Get(client, ..)
+    | Command::Put(client, ..)
+    | Command::Delete(client, ..)
+    | Command::Batch(client, ..) = command
+    {
+        let (subject, short) = client.split_once('.').unwrap_or(("", client));
+        let is_node = |cluster: &ClusterSpec| {
+            let number = short.strip_prefix('n').and_then(|it| it.parse::<u32>().ok());
+            (subject.is_empty() || subject == cluster.name)
+                && number.is_some_and(|it| {
+                    (1..=cluster.kind.capabilities().nodes(&cluster.common)).contains(&it)
+                })
+        };
+        return scenario.clusters.iter().any(is_node).then(|| {
+            format!("{client} is a node and no client: this does nothing. A client has another name, such as c1.")
+        });
+    }
+    let (subject, is_supported, advice): (&Subject, fn(&ClusterSpec) -> bool, &str) = match command
+    {
+        Command::Split(subject, _) | Command::Merge(subject, _) => {
+            (subject, has_ranges, "Only ranges are split and merged: range 3 nodes, split at \"m\"")
+        }
+        Command::Move(subject, ..) => (
+            subject,
+            has_table,
+            "Nothing is moved by hand where a rule places keys; a table is needed: slots 4 nodes",
+        ),
+        Command::Explain(subject, _) => (
+            subject,
+            has_levels,
+            "Only partitions of partitions are explained: layered 4 nodes, user hash 4",
+        ),
+        Command::Lab(TargetedCommand { cluster: subject, names, command: lab_command, .. }) => {
+            let named = |cluster: &ClusterSpec| match names.is_empty() {
+                // An unknown cluster is reported by `check_target_exists`.
+                true => subject.as_deref().is_none_or(|subject| {
+                    subject == cluster.name
+                        || scenario.cluster_names().all(|other| other != subject)
+                }),
+                false => may_target(scenario, cluster, names),
+            };
+            let all = || scenario.clusters.iter().filter(|it| it.kind.accepts_command(lab_command));
+            // A command that no cluster accepts is reported by `check::unsupported_commands`.
+            let has_no_effect = all().next().is_some() && !all().any(named);
+            return has_no_effect.then(|| {
+                String::from("None of those that are named understands this: it changes nothing.")
+            });
+        }
+        Command::Weight(names, _) => {
+            let grows = |cluster: &ClusterSpec| cluster.kind.lab().supports_join;
+            let named = |cluster: &&ClusterSpec| may_target(scenario, cluster, names);
+            // Clusters that cannot grow are reported by `check::fixed_membership`.
+            let mut targets = scenario.clusters.iter().filter(named).peekable();
+            let has_no_effect = targets.peek().is_some()
+                && targets.clone().any(grows)
+                && !targets.clone().any(supports_weights);
+            let has_groups =
+                targets.clone().any(|cluster| !cluster.kind.capabilities().members().is_empty());
+            return has_no_effect.then(|| match targets.find(|cluster| cluster.kind.lab().uses_placement) {
+                Some(cluster) => {
+                    let word = cluster.common.strategy.keyword();
+                    format!("{word} gives every node as much, whatever it weighs: this changes nothing.")
+                }
+                None if has_groups => String::from("A group keeps the weight with which it has joined: this changes nothing."),
+                None => String::from("Every node weighs the same here, as each holds all keys: this changes nothing."),
+            });
+        }
+        _ => return None,
+    };
+    let mut targets = targets(subject).peekable();
+    (targets.peek().is_some() && !targets.any(is_supported))
+        .then(|| format!("This changes nothing here. {advice}"))
+}
+
+/// Whether any name can refer to a node of `cluster`. Unqualified names match every cluster.
+fn may_target(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> bool {
+    let subject = |name: &String| {
+        name.split_once('.').is_none_or(|(subject, _)| {
+            subject == cluster.name || scenario.cluster_names().all(|other| other != subject)
+        })
+    };
+    names.iter().any(subject)
+}
+
+/// Whether partitions can be assigned to nodes manually.
+fn has_table(cluster: &ClusterSpec) -> bool {
+    use Strategy::{Directory, Layered, List, Range, Slots};
+    let strategy = &cluster.common.strategy;
+    !cluster.kind.capabilities().members().is_empty()
+        || cluster.kind.lab().uses_placement
+            && matches!(
+                strategy,
+                Range { .. } | Slots { .. } | List { .. } | Layered { .. } | Directory
+            )
+}
+
+fn has_ranges(cluster: &ClusterSpec) -> bool {
+    let by_strategy = matches!(cluster.common.strategy, Strategy::Range { .. });
+    cluster.kind.capabilities().has_ranges() || cluster.kind.lab().uses_placement && by_strategy
+}
+
+fn has_levels(cluster: &ClusterSpec) -> bool {
+    cluster.kind.lab().uses_placement && matches!(cluster.common.strategy, Strategy::Layered { .. })
+}
+
+fn supports_weights(cluster: &ClusterSpec) -> bool {
+    cluster.kind.lab().uses_placement && cluster.common.strategy.supports_weights()
+}
+
+fn no_store_hint(scenario: &Scenario) -> String {
+    let word = scenario
+        .clusters
+        .first()
+        .map_or("", |cluster| cluster.kind.capabilities().keyword(&cluster.common));
+    format!("\"{word}\" is no store of keys. One is, for example: ring 3 nodes")
+}
+
+/// The tenant prefix shared by all key patterns, if a cluster uses directory placement.
+fn only_tenant(scenario: &Scenario) -> Option<&str> {
+    let is_directory = |it: &ClusterSpec| {
+        it.kind.lab().uses_placement && it.common.strategy == Strategy::Directory
+    };
+    let mut tenants = scenario.loads.iter().map(|load| match &load.source {
+        LoadSource::Pattern(pattern) => Some(pattern.split_once(':')?.0),
+        _ => None,
+    });
+    let tenant = tenants.next()??;
+    let is_alone = !tenant.contains('{') && tenants.all(|other| other == Some(tenant));
+    (is_alone && scenario.clusters.iter().any(is_directory)).then_some(tenant)
+}
+
+/// Warns about keys that no cluster stores, or that a directory puts on one node.
+fn check_loads(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
+    let message = match only_tenant(scenario) {
+        _ if scenario.loads.is_empty() => return,
+        _ if scenario.stores().next().is_none() => {
+            format!("No keys are loaded here: {}", no_store_hint(scenario))
+        }
+        Some(tenant) => format!(
+            "To a directory, what stands before the first colon is the tenant: all these keys are of \"{tenant}\", and lie on one node. Keys such as \"t{{n}}:{tenant}\" have many."
+        ),
+        None => return,
+    };
+    for line in lines.iter().filter(|line| line.tokens.first().is_some_and(|it| it.raw == "load")) {
+        let (start, end) = Reader::new(line, diagnostics).statement_span();
+        let (line, message) = (line.number, message.clone());
+        report(
+            diagnostics,
+            Diagnostic { line, start, end, message, suggestion: None, is_warning: true },
+        );
+    }
+}
+
+/// Warns about planted bugs of labs that the scenario does not use.
+fn check_bugs(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
+    for line in lines.iter().filter(|line| line.tokens.first().is_some_and(|it| it.raw == "bug")) {
+        let Some(token) = line.tokens.get(1) else { continue };
+        let Some(bug) = scenario.labs.bug(token.raw) else { continue };
+        if scenario.clusters.iter().any(|other| other.kind.defines_bug(bug)) {
+            continue;
+        }
+        let message = format!("Nothing that runs here can make the mistake {}.", token.raw);
+        let (start, end) = (token.start, token.end());
+        let line = line.number;
+        report(
+            diagnostics,
+            Diagnostic { line, start, end, message, suggestion: None, is_warning: true },
+        );
+    }
+}

@@ -1,0 +1,276 @@
+//! The language reference: every keyword with a description and an example.
+
+use super::keywords::{
+    DISK_OPTIONS, KeywordDoc, NEMESIS_FAULTS, NODE_OPTIONS, OPERATIONS, TRAFFIC_OPTIONS, events,
+    invariants, is_duration, metrics, statement_keywords,
+};
+use crate::client::keywords::PERCENTILES;
+use crate::lab::Registry;
+use alloc::borrow::ToOwned;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::text::{ReferenceEntry, ReferenceSection};
+
+/// Statement keywords with examples, grouped by chapter.
+const BEFORE_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
+    (
+        "About the scenario",
+        &[
+            ("title", "title    A node falls"),
+            ("summary", "summary  Four nodes on a ring, one of them falls."),
+            ("tags", "tags     ring, crash"),
+            ("seed", "seed     7"),
+            ("end", "end      20s"),
+            ("vary", "vary     nodes 2 4 8"),
+        ],
+    ),
+    (
+        "The world",
+        &[
+            ("network", "network  latency 1ms..3ms, bandwidth 5MB/s, loss 1%"),
+            ("link", "link     n1 -> n2 latency 40ms"),
+            ("disk", "disk     write 200us, sync 2ms, size 10MB"),
+            ("node", "node     message 50us, entry 5us, card 10MB/s"),
+            ("clock", "clock    n1 drift 2%"),
+            ("group", "group    left: n1 n2"),
+            ("rack", "rack     r1: n1 n2"),
+            ("region", "region   eu: n1 n2"),
+        ],
+    ),
+];
+
+const AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
+    (
+        "Columns",
+        &[
+            ("table", "table    users: id 8B, name 40B, avatar 30kB"),
+            ("groups", "groups   users: name | avatar"),
+            ("query", "query    users: 100% id name"),
+            ("scan", "scan     users: 100% name"),
+        ],
+    ),
+    (
+        "Keys and clients",
+        &[
+            ("load", "load     10000 keys \"user:{n}\", values 500B"),
+            ("traffic", "traffic  c: 100/s, 80% get 20% put, keys zipf 1.0"),
+            ("quiet", "at 10s   quiet c"),
+        ],
+    ),
+    (
+        "When",
+        &[
+            ("at", "at 2s    crash n2"),
+            ("every", "every 500ms from 1s until 5s  c1: put x 1"),
+            ("after", "after 1s restart n2"),
+            ("when", "when n2 crashed  say \"There it goes.\""),
+        ],
+    ),
+    (
+        "What goes wrong",
+        &[
+            ("crash", "at 2s    crash n2"),
+            ("restart", "at 4s    restart n2"),
+            ("pause", "at 2s    pause n2"),
+            ("resume", "at 3s    resume n2"),
+            ("wipe", "at 2s    wipe n2"),
+            ("corrupt", "at 2s    corrupt n2"),
+            ("tear", "at 2s    tear n2"),
+            ("skew", "at 2s    skew n2 40ms"),
+            ("drift", "at 2s    drift n2 5%"),
+            ("cut", "at 2s    cut n1 n2 | n3 n4"),
+            ("heal", "at 4s    heal"),
+            ("slow", "at 2s    slow n2 10x"),
+            ("lose", "at 2s    lose 5%"),
+            ("duplicate", "at 2s    duplicate 5%"),
+            ("reorder", "at 2s    reorder 5%"),
+            ("drop", "at 2s    drop n1 -> n2"),
+            ("delay", "at 2s    delay n1 -> n2 by 50ms"),
+            ("edit", "at 2s    edit n1 -> n2 term 9"),
+            ("nemesis", "nemesis  crash cut slow, every 1s..3s, lasting 500ms..2s, until 15s"),
+            ("bug", "bug      early-ack"),
+        ],
+    ),
+    (
+        "What changes",
+        &[
+            ("join", "at 1s    join n5"),
+            ("leave", "at 1s    leave n2"),
+            ("weight", "at 1s    weight n1 2"),
+            ("split", "at 1s    split \"m\""),
+            ("merge", "at 2s    merge \"m\""),
+            ("move", "at 1s    move \"user:7\" to n2"),
+            ("explain", "at 1s    explain region = eu and user = 17"),
+            ("learner", "at 1s    learner n6"),
+        ],
+    ),
+    (
+        "Words and ends",
+        &[
+            ("say", "at 1s    say \"Now look at n2.\""),
+            ("stop", "at 9s    stop"),
+            ("expect", "expect   lost = 0"),
+        ],
+    ),
+];
+
+/// Examples for metrics that are not durations; the default is `= 0`.
+const EXAMPLE_COMPARISONS: &[(&str, &str)] = &[
+    ("moved", "in 18%..22%"),
+    ("moved-keys", "< 2000"),
+    ("moved-bytes", "< 1MB"),
+    ("copied", "< 5000"),
+    ("balance", "< 1.2"),
+    ("spread", "< 0.1"),
+    ("expected-moved", "in 18%..22%"),
+    ("fan-out", "< 3"),
+    ("memory", "< 10kB"),
+    ("arc", "< 30%"),
+    ("receiving-nodes", "> 1"),
+    ("hottest", "< 1%"),
+    ("distinct", "> 1000"),
+    ("touched", "= 1"),
+    ("edits", "= 1"),
+    ("keys", "> 1000"),
+    ("bytes", "< 10MB"),
+    ("share", "< 30%"),
+    ("operations", "> 100"),
+    ("available", "> 99%"),
+    ("messages-per-read", "< 4"),
+    ("throughput", "> 50"),
+    ("queue", "< 100"),
+    ("disk-queue", "< 100"),
+    ("card-queue", "< 100"),
+    ("busy", "< 80%"),
+    ("messages", "< 5000"),
+    ("sent-bytes", "< 5MB"),
+    ("elections", "< 3"),
+    ("terms", "< 5"),
+    ("committed", "> 100"),
+    ("log", "< 100"),
+    ("snapshots", "> 1"),
+    ("joins", "= 1"),
+    ("leaves", "= 1"),
+    ("ids", "> 1000"),
+    ("traceable", "> 99%"),
+    ("leaves-touched", "< 20"),
+    ("fill", "> 60%"),
+    ("read-before", "< 10MB"),
+    ("read-after", "< 1MB"),
+    ("read-share", "< 30%"),
+    ("stored-before", "< 10GB"),
+    ("stored-after", "< 10GB"),
+    ("at-the-end", "> 90%"),
+];
+
+/// All chapters in reading order.
+#[must_use]
+pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
+    let examples = Vec::from_iter(labs.keywords(|lab| lab.examples));
+    let sections = [BEFORE_CLUSTERS, &[("Clusters", &examples)], AFTER_CLUSTERS].concat();
+    let mut chapters: Vec<ReferenceSection> =
+        sections.iter().map(|(title, lines)| statement_chapter(labs, title, lines)).collect();
+    let mut chapter = |title, keywords: &[KeywordDoc], line: &dyn Fn(KeywordDoc) -> String| {
+        chapters.push(ReferenceSection::new(title, keywords, line));
+    };
+    chapter("What clients do", OPERATIONS, &|(keyword, _)| {
+        let rest = match keyword {
+            "put" => " 1",
+            "cas" => " 1 2",
+            "scan" => " 10",
+            "append" => " a",
+            _ => "",
+        };
+        format!("at 1s    c1: {keyword} x{rest}")
+    });
+    let commands = Vec::from_iter(labs.keywords(|lab| lab.commands));
+    chapter("What one kind of cluster understands", &commands, &|(keyword, description)| {
+        format!("at 1s    {}", description.split_once(": ").map_or(keyword, |(_, line)| line))
+    });
+    chapters.retain(|chapter: &ReferenceSection| !chapter.entries.is_empty());
+    chapters.extend(labs.chapters());
+    let mut chapter = |title, keywords: &[KeywordDoc], line: &dyn Fn(KeywordDoc) -> String| {
+        chapters.push(ReferenceSection::new(title, keywords, line));
+    };
+    chapter("How clients work", TRAFFIC_OPTIONS, &|(keyword, description)| {
+        let line =
+            if keyword == "clients" { "20 clients" } else { option_example(keyword, description) };
+        format!("traffic  c: {line}")
+    });
+    chapter("How a disk behaves", DISK_OPTIONS, &|(keyword, description)| {
+        format!("disk     {}", option_example(keyword, description))
+    });
+    chapter("What work costs on a node", NODE_OPTIONS, &|(keyword, description)| {
+        format!("node     {}", option_example(keyword, description))
+    });
+    chapter("What a nemesis does", NEMESIS_FAULTS, &|(keyword, _)| {
+        format!("nemesis  {keyword}, every 1s..3s, lasting 500ms..2s, until 15s")
+    });
+    let bugs: Vec<_> = labs.bugs().collect();
+    chapter("Known mistakes", &bugs, &|(keyword, _)| format!("bug      {keyword}"));
+    chapter("What `when` waits for", &Vec::from_iter(events(labs)), &|(keyword, _)| {
+        format!("when {keyword}  say \"{keyword}\"")
+    });
+    chapter("NoMonitor", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
+        format!("expect   {keyword}")
+    });
+    let exact = |entry: KeywordDoc| -> KeywordDoc {
+        let detailed = PERCENTILES.iter().find(|(keyword, _)| *keyword == entry.0);
+        *detailed.unwrap_or(&entry)
+    };
+    let metrics: Vec<KeywordDoc> = metrics(labs).map(exact).collect();
+    chapter("Measures", &metrics, &|(keyword, _)| {
+        format!("expect   {keyword} {}", example_comparison(labs, keyword))
+    });
+    chapters
+}
+
+/// Entries whose keyword, description, example or chapter title contains `query`.
+#[must_use]
+pub fn search_reference(labs: Registry, query: &str) -> Vec<ReferenceSection> {
+    let query = query.trim().to_ascii_lowercase();
+    let matches_query = |text: &str| text.to_ascii_lowercase().contains(&query);
+    let mut chapters = reference(labs);
+    for chapter in &mut chapters {
+        if !matches_query(chapter.title) {
+            let entry_matches = |entry: &ReferenceEntry| {
+                matches_query(entry.keyword)
+                    || matches_query(entry.description)
+                    || matches_query(&entry.line)
+            };
+            chapter.entries.retain(entry_matches);
+        }
+    }
+    chapters.retain(|chapter| !chapter.entries.is_empty());
+    chapters
+}
+
+fn statement_chapter(
+    labs: Registry,
+    title: &'static str,
+    lines: &[(&'static str, &'static str)],
+) -> ReferenceSection {
+    let to_entry = |(keyword, line): &(&'static str, &'static str)| {
+        let (_, description) =
+            statement_keywords(labs).find(|(verb, _)| verb == keyword).unwrap_or_default();
+        ReferenceEntry { keyword, description, line: (*line).to_owned() }
+    };
+    ReferenceSection { title, entries: lines.iter().map(to_entry).collect() }
+}
+
+/// The example in an option's description, or else the bare keyword.
+fn option_example(keyword: &'static str, description: &'static str) -> &'static str {
+    let example = ReferenceSection::example((keyword, description));
+    if example.starts_with(keyword) { example } else { keyword }
+}
+
+fn example_comparison(labs: Registry, metric: &str) -> &'static str {
+    if is_duration(labs, metric) {
+        return "< 200ms";
+    }
+    EXAMPLE_COMPARISONS
+        .iter()
+        .find(|(keyword, _)| *keyword == metric)
+        .map_or("= 0", |(_, claim)| *claim)
+}

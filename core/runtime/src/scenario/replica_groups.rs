@@ -1,0 +1,63 @@
+//! Names of replica groups, such as `g1`. A group is not a node, but `g1.leader` is.
+
+use super::ast::{Command, Scenario, Statement, When};
+use super::check::{LEADER, leader_of, referenced_names};
+use crate::lab::ClusterSpec;
+use alloc::format;
+use alloc::string::String;
+
+/// Whether `name` is a replica group in every cluster that it can refer to.
+pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
+    let (qualifier, short) =
+        name.split_once('.').map_or((None, name), |(qualifier, short)| (Some(qualifier), short));
+    let is_target =
+        |cluster: &&ClusterSpec| qualifier.is_none_or(|qualifier| qualifier == cluster.name);
+    let mut targets = scenario.clusters.iter().filter(is_target).peekable();
+    targets.peek().is_some()
+        && targets.all(|cluster| cluster.kind.capabilities().is_group(short))
+        && !scenario.is_node_set(name)
+        && scenario.cluster_names().all(|cluster| cluster != name)
+}
+
+#[must_use]
+pub fn group_of_leader<'n>(scenario: &Scenario, name: &'n str) -> Option<&'n str> {
+    leader_of(name).filter(|group| is_group(scenario, group))
+}
+
+/// True if a client may have that name, as `g1` in `g1: put x 1` and in `traffic g`.
+fn is_client(scenario: &Scenario, name: &str) -> bool {
+    scenario.statements.iter().any(|statement| match &statement.command {
+        Command::Get(client, ..)
+        | Command::Put(client, ..)
+        | Command::Delete(client, ..)
+        | Command::Batch(client, ..) => client == name,
+        Command::Traffic(traffic) => {
+            name.trim_end_matches(|it: char| it.is_ascii_digit()) == traffic.name
+        }
+        _ => false,
+    })
+}
+
+/// A warning if the statement uses a group as a node, or a node as a group.
+#[must_use]
+pub fn misuse_warning(scenario: &Scenario, statement: &Statement) -> Option<String> {
+    let is_group_only = |name: &str| is_group(scenario, name) && !is_client(scenario, name);
+    if let When::On { node: Some(name), event, .. } = &statement.when
+        && is_group_only(name)
+    {
+        return Some(format!(
+            "{name} is a group, and events happen at machines: this never comes. \"when {event}\" waits for any machine."
+        ));
+    }
+    match &statement.command {
+        Command::Leave(_) | Command::Weight(..) | Command::Lab(_) => None,
+        Command::Move(_, _, to) => {
+            let has_groups = scenario.clusters.iter().all(|it| !it.kind.capabilities().members().is_empty());
+            (has_groups && !is_group(scenario, to))
+                .then(|| format!("Shards lie on groups such as g1, and {to} is none: this changes nothing."))
+        }
+        command => referenced_names(command).find(|name| is_group_only(name)).map(|name| {
+            format!("{name} is a group and no machine: nothing happens to it. The machine that leads it is {name}.{LEADER}.")
+        }),
+    }
+}

@@ -1,0 +1,49 @@
+//! Compares operation statistics before and after a point in time.
+
+use super::Session;
+use super::fact::{BeforeAfterView, PeriodStats};
+use super::time_series::percentiles;
+use crate::metric::Histogram;
+use alloc::string::ToString;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+
+/// Completion time and, if answered, latency.
+type CompletedOperation = (Time, Option<Duration>);
+
+fn period_stats(completed: &[CompletedOperation], span: Duration) -> PeriodStats {
+    let mut histogram = Histogram::default();
+    completed.iter().filter_map(|one| one.1).for_each(|latency| histogram.add(latency));
+    PeriodStats {
+        duration: span,
+        completed: histogram.total(),
+        failed: completed.len() as u64 - histogram.total(),
+        mean: histogram.mean(),
+        percentiles: percentiles(&histogram),
+    }
+}
+
+impl Session {
+    /// Per-cluster statistics for `from..split` and `split..`, by completion time. Covers the
+    /// events read by `update_time_series`.
+    #[must_use]
+    pub fn before_after(&self, from: Time, split: Time) -> Vec<BeforeAfterView> {
+        let names = self.script.scenario.cluster_names();
+        let clusters =
+            names.zip(&self.time_series.clusters).filter(|(_, it)| !it.completed.is_empty());
+        let to_view = |(name, it): (&str, &super::time_series::ClusterLatency)| {
+            let (before, after) = it
+                .completed
+                .split_at(it.completed.partition_point(|completed| completed.0 < split));
+            BeforeAfterView {
+                name: name.to_string(),
+                before: period_stats(
+                    &before[before.partition_point(|completed| completed.0 < from)..],
+                    split.min(self.frontier_time()).since(from),
+                ),
+                after: period_stats(after, self.frontier_time().since(split)),
+            }
+        };
+        clusters.map(to_view).collect()
+    }
+}

@@ -1,0 +1,436 @@
+//! Executes scenario commands against a run.
+
+mod fault;
+mod network;
+
+use super::build::{ClusterBuilder, EventBuffer};
+use super::key_source::sample_file_keys;
+use super::name::resolve_prefix;
+use super::run::Run;
+use super::script::Script;
+use crate::client::workload::{DEFAULT_VALUE_BYTES, KeyGenerator, Workload};
+use crate::lab::{
+    AdminCommand, BuildContext, ClientOperation, JoiningNode, ScriptEvent, TopologyChange,
+    TraceEvent,
+};
+use crate::scenario::check::{leader_of, referenced_names};
+use crate::scenario::replica_groups::group_of_leader;
+use crate::scenario::{Command, LoadSource, Scenario, TargetedCommand, TrafficSpec};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId, Role};
+use shardlab_placement::Strategy;
+use shardlab_placement::prune::{Condition, prune};
+use shardlab_storage::{Key, Value};
+
+/// Executes `command` at the current simulation time.
+pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: EventBuffer<'_>) {
+    let resolver = NameResolver {
+        scenario: &script.scenario,
+        leaders: resolve_leaders(run, &script.scenario, command),
+    };
+    match command {
+        Command::Crash(names) => {
+            for_each_node(run, &resolver.nodes(run, names), |run, node| run.world.crash(node, out));
+        }
+        Command::Restart(names) => for_each_node(run, &resolver.nodes(run, names), |run, node| {
+            // Restarting a running node power-cycles it.
+            run.world.crash(node, out);
+            run.world.start(node, out);
+            // Recovery also restarts the deadlines of `eventually` expectations.
+            run.checker.record_fault(run.world.now());
+        }),
+        Command::Pause(names)
+        | Command::Resume(names)
+        | Command::Wipe(names)
+        | Command::Corrupt(names)
+        | Command::Tear(names)
+        | Command::Skew(names, _)
+        | Command::Drift(names, _)
+        | Command::Disk(names, _)
+        | Command::Node(names, _) => fault::inject(run, &resolver, command, names, out),
+        Command::Partition { .. }
+        | Command::Heal
+        | Command::Link { .. }
+        | Command::Intercept { .. }
+        | Command::Mutate { .. } => network::apply(run, &resolver, command, out),
+        Command::Join(names, weight) => {
+            let join = |short: Rc<str>, name: &str| {
+                let (weight, name) = (*weight, name.into());
+                TopologyChange::Join(JoiningNode {
+                    short_name: short,
+                    name,
+                    weight,
+                    is_voter: true,
+                })
+            };
+            change_topology(run, script, names, join, out);
+        }
+        Command::Leave(names) => {
+            for_each_node(run, &resolver.nodes(run, names), |run, node| {
+                send_admin_command(run, node, &AdminCommand::Leave, out)
+            });
+            change_topology(run, script, names, |short, _| TopologyChange::Leave(short), out);
+        }
+        Command::Weight(names, weight) => {
+            let admin = AdminCommand::Weight(*weight);
+            for_each_node(run, &resolver.nodes(run, names), |run, node| {
+                send_admin_command(run, node, &admin, out)
+            });
+            change_topology(
+                run,
+                script,
+                names,
+                |short, _| TopologyChange::Weight(short, *weight),
+                out,
+            );
+        }
+        Command::AddLearner(names) => {
+            let learn = |short: Rc<str>, name: &str| {
+                TopologyChange::Join(JoiningNode {
+                    short_name: short,
+                    name: name.into(),
+                    weight: 100,
+                    is_voter: false,
+                })
+            };
+            change_topology(run, script, names, learn, out);
+        }
+        Command::Split(of, _)
+        | Command::Merge(of, _)
+        | Command::Move(of, ..)
+        | Command::Explain(of, _) => {
+            execute_placement_command(run, script, command, of.as_deref(), out)
+        }
+        Command::Get(client, key) => {
+            submit_operation(run, script, client, &ClientOperation::Get(Key::new(key)), out);
+        }
+        Command::Put(client, key, value) => {
+            let value = Value::Text(value.as_str().into());
+            submit_operation(run, script, client, &ClientOperation::Put(Key::new(key), value), out);
+        }
+        Command::Delete(client, key) => {
+            submit_operation(
+                run,
+                script,
+                client,
+                &ClientOperation::Put(Key::new(key), Value::Tombstone),
+                out,
+            );
+        }
+        Command::Batch(client, ops, mode) => {
+            let operation = ClientOperation::Batch(ops.as_slice().into(), mode.clone());
+            submit_operation(run, script, client, &operation, out);
+        }
+        Command::Lab(admin) => execute_lab_command(run, &resolver, admin, out),
+        Command::Traffic(spec) => start_traffic(run, script, spec, out),
+        Command::StopTraffic(name) => stop_traffic(run, name, out),
+        // Already expanded into individual statements.
+        Command::Nemesis(_) => {}
+        Command::Say(text) => run.emit_caption(text, out),
+        Command::Stop => run.stop(out),
+    }
+}
+
+/// Resolves the names in a command to nodes.
+struct NameResolver<'s> {
+    scenario: &'s Scenario,
+    leaders: Vec<NodeId>,
+}
+
+impl NameResolver<'_> {
+    fn nodes(&self, run: &Run, names: &[String]) -> Vec<NodeId> {
+        names.iter().flat_map(|name| self.node(run, name)).collect()
+    }
+
+    fn node(&self, run: &Run, name: &str) -> Vec<NodeId> {
+        let Some(of) = leader_of(name) else { return run.nodes.resolve(name) };
+        if group_of_leader(self.scenario, name).is_some() {
+            return run
+                .resolved_group_leaders
+                .iter()
+                .filter(|it| it.0 == name)
+                .map(|it| it.1)
+                .collect();
+        }
+        let of = select_clusters(self.scenario, Some(of).filter(|of| !of.is_empty()));
+        let is_target =
+            |node: &NodeId| run.nodes.get(*node).is_some_and(|it| of.contains(&it.cluster));
+        self.leaders.iter().copied().filter(is_target).collect()
+    }
+}
+
+fn execute_lab_command(
+    run: &mut Run,
+    resolver: &NameResolver<'_>,
+    command: &TargetedCommand,
+    out: EventBuffer<'_>,
+) {
+    let TargetedCommand { cluster: of, names, command: lab_command, .. } = command;
+    let nodes = match names.is_empty() {
+        false => resolver.nodes(run, names),
+        true => {
+            let clusters = select_clusters(resolver.scenario, of.as_deref());
+            let actors = (0..).zip(run.nodes.all());
+            let lab_command = actors.filter(|(_, actor)| clusters.contains(&actor.cluster));
+            lab_command.map(|(number, _)| NodeId(number)).collect()
+        }
+    };
+    for_each_node(run, &nodes, |run, node| {
+        let states = Rc::make_mut(&mut run.clusters).as_mut_slice();
+        if let Some(request) = lab_command.command_request(states, &run.world, &run.nodes, node) {
+            run.world.request(node, request, out);
+        }
+    });
+}
+
+fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
+    let is_match = |short: &str| {
+        let number = short.strip_prefix(name).unwrap_or("x");
+        number.bytes().all(|b| b.is_ascii_digit())
+    };
+    let actors = run.nodes.all().iter().enumerate();
+    let clients: Vec<NodeId> = actors
+        .filter(|(_, actor)| actor.role == Role::Client && is_match(&actor.short_name))
+        .map(|(n, _)| NodeId(n as u32))
+        .collect();
+    for_each_node(run, &clients, |run, node| {
+        send_admin_command(run, node, &AdminCommand::SetWorkload(None), out)
+    });
+}
+
+/// Executes `split`, `merge`, `move` or `explain`.
+fn execute_placement_command(
+    run: &mut Run,
+    script: &Script,
+    command: &Command,
+    of: Option<&str>,
+    out: EventBuffer<'_>,
+) {
+    let scenario = &script.scenario;
+    let change = match command {
+        Command::Split(_, key) => TopologyChange::Split(key.as_str().into()),
+        Command::Merge(_, key) => TopologyChange::Merge(key.as_str().into()),
+        Command::Move(_, key, node) => {
+            // Static checks guarantee that a group here has exactly one node.
+            let nodes = scenario.resolve_nodes(node);
+            let (_, short) = resolve_prefix(scenario, nodes.first().copied().unwrap_or(node));
+            TopologyChange::Move(key.as_str().into(), short.into())
+        }
+        Command::Explain(_, predicates) => return explain(run, scenario, of, predicates, out),
+        _ => return,
+    };
+    for cluster in select_clusters(scenario, of) {
+        apply_change(run, script, cluster, &change, out);
+    }
+}
+
+/// Traces the partitions of a multi-level table that remain after pruning by `predicates`.
+fn explain(
+    run: &mut Run,
+    scenario: &Scenario,
+    of: Option<&str>,
+    predicates: &[Condition],
+    out: EventBuffer<'_>,
+) {
+    for cluster in select_clusters(scenario, of) {
+        let Strategy::Layered { levels } = &scenario.clusters[cluster].common.strategy else {
+            continue;
+        };
+        let found = prune(levels, predicates);
+        let (touched, of, tree) = (found.touched, found.total, found.render().into());
+        let node = run.clusters[cluster].coordinator();
+        run.world.record(
+            node,
+            TraceEvent::Script(ScriptEvent::Explained { touched, total: of, tree }),
+            out,
+        );
+    }
+}
+
+/// Resolves `leader` to the highest-term leader of each cluster. `restart` and `resume` reuse the
+/// previous resolution, because another node has been elected since the fault.
+fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec<NodeId> {
+    let is_recovery = matches!(command, Command::Restart(_) | Command::Resume(_));
+    for name in referenced_names(command).filter(|name| !is_recovery && leader_of(name).is_some()) {
+        if let Some(group) = group_of_leader(scenario, name) {
+            resolve_group_leaders(run, name, resolve_prefix(scenario, group));
+            continue;
+        }
+        let mut best: BTreeMap<usize, (u32, NodeId)> = BTreeMap::new();
+        for (node, entry) in (0..).map(NodeId).zip(run.nodes.all()) {
+            if let Some(term) = run.world.machine(node).and_then(|process| process.leader_term()) {
+                let best = best.entry(entry.cluster).or_insert_with(|| (term, node));
+                *best = (*best).max((term, node));
+            }
+        }
+        run.resolved_leaders = best.into_iter().map(|(_, (_, node))| node).collect();
+    }
+    run.resolved_leaders.clone()
+}
+
+/// Binds `name` to the leader of `group` in each of `clusters`.
+fn resolve_group_leaders(run: &mut Run, name: &str, (clusters, group): (Vec<usize>, &str)) {
+    run.resolved_group_leaders.retain(|it| it.0 != name);
+    for cluster in clusters {
+        let members = (0..).map(NodeId).zip(run.nodes.all()).filter(|it| it.1.cluster == cluster);
+        let term = |(node, _)| Some((run.world.machine(node)?.group_leader_term(group)?, node));
+        let newest = members.filter_map(term).max();
+        run.resolved_group_leaders.extend(newest.map(|(_, node)| (String::from(name), node)));
+    }
+}
+
+/// Indexes of the clusters named `of`, or all clusters for `None`.
+pub(super) fn select_clusters(scenario: &Scenario, of: Option<&str>) -> Vec<usize> {
+    let is_match = |name: &str| of.is_none_or(|of| of == name);
+    let clusters = scenario.clusters.iter().enumerate();
+    clusters.filter(|(_, spec)| is_match(&spec.name)).map(|(at, _)| at).collect()
+}
+
+/// Applies `change` for each named node to the clusters that its prefix selects.
+fn change_topology(
+    run: &mut Run,
+    script: &Script,
+    names: &[String],
+    change: impl Fn(Rc<str>, &str) -> TopologyChange,
+    out: EventBuffer<'_>,
+) {
+    let scenario = &script.scenario;
+    for name in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
+        let (clusters, short) = resolve_prefix(scenario, name);
+        for cluster in clusters {
+            apply_change(run, script, cluster, &change(short.into(), name), out);
+        }
+    }
+}
+
+fn apply_change(
+    run: &mut Run,
+    script: &Script,
+    cluster: usize,
+    change: &TopologyChange,
+    out: EventBuffer<'_>,
+) {
+    let (Some(spec), states) = (script.scenario.cluster(cluster), run.clusters.clone()) else {
+        return;
+    };
+    if let (Some(states), Some(mut builder)) =
+        (states.get(cluster), ClusterBuilder::new(run, script, cluster, out))
+    {
+        spec.kind.apply_change(states, change, &mut builder);
+    }
+}
+
+pub(super) fn for_each_node(
+    run: &mut Run,
+    nodes: &[NodeId],
+    mut action: impl FnMut(&mut Run, NodeId),
+) {
+    for node in nodes {
+        action(run, *node);
+    }
+}
+
+/// Finds or creates a client. Returns `None` if the lab has no clients.
+pub(super) fn ensure_client(
+    run: &mut Run,
+    script: &Script,
+    cluster: usize,
+    short: &str,
+    out: EventBuffer<'_>,
+) -> Option<NodeId> {
+    if let Some(node) = run.nodes.find(cluster, short) {
+        return Some(node);
+    }
+    let (spec, states) = (script.scenario.cluster(cluster)?, run.clusters.clone());
+    let mut builder = ClusterBuilder::new(run, script, cluster, out)?;
+    let config = spec.kind.client_config(short, states.get(cluster)?, &mut builder)?;
+    let node = builder.register_node(short, Role::Client);
+    builder.install(node, config);
+    builder.start(node);
+    Some(node)
+}
+
+pub(super) fn submit_operation(
+    run: &mut Run,
+    script: &Script,
+    name: &str,
+    operation: &ClientOperation,
+    out: EventBuffer<'_>,
+) {
+    let (clusters, short) = resolve_prefix(&script.scenario, name);
+    for cluster in clusters {
+        let spec = script.scenario.cluster(cluster);
+        let request = spec.and_then(|spec| spec.kind.client_request(operation));
+        if let Some(request) = request
+            && let Some(node) = ensure_client(run, script, cluster, short, out)
+        {
+            run.world.request(node, request, out);
+        }
+    }
+}
+
+/// Does nothing if the node's machine does not support the command.
+fn send_admin_command(run: &mut Run, node: NodeId, command: &AdminCommand, out: EventBuffer<'_>) {
+    if let Some(request) = run.world.config(node).and_then(|config| config.admin_request(command)) {
+        run.world.request(node, request, out);
+    }
+}
+
+pub(super) fn start_traffic(
+    run: &mut Run,
+    script: &Script,
+    spec: &TrafficSpec,
+    out: EventBuffer<'_>,
+) {
+    let scenario = &script.scenario;
+    let first = scenario.loads.first();
+    let loaded: u32 = scenario.loads.iter().map(|load| load.count).sum();
+    let pattern = match first.map(|load| &load.source) {
+        Some(LoadSource::Pattern(pattern)) => pattern.as_str(),
+        _ => "user:{n}",
+    };
+    let count = spec.key_count.unwrap_or(if loaded > 0 { loaded } else { 1_000 });
+    let mut rows = sample_file_keys(scenario, &script.files);
+    let keys = match rows.is_empty() {
+        true => {
+            KeyGenerator::new(pattern, count, spec.distribution).with_interned(&run.loaded_keys)
+        }
+        false => {
+            rows.truncate(spec.key_count.map_or(usize::MAX, |count| count as usize));
+            KeyGenerator::from_list(rows, pattern, spec.distribution)
+        }
+    };
+    let interval = match spec.think_time {
+        Some(think) => u128::from(think.0),
+        None => u128::from(spec.clients) * 1_000_000_000_000 / u128::from(spec.rate.max(1)),
+    };
+    for (cluster, of) in scenario.clusters.iter().enumerate() {
+        let other = spec.cluster.as_ref().is_some_and(|name| *name != of.name);
+        if other || !of.kind.lab().has_clients {
+            continue;
+        }
+        for number in 0..spec.clients {
+            let short = format!("{}{}", spec.name, number + 1);
+            let Some(node) = ensure_client(run, script, cluster, &short, out) else { continue };
+            let workload = Workload {
+                mean_interval: Duration(interval.min(1 << 50) as u64),
+                gets: spec.gets,
+                puts: spec.puts,
+                appends: spec.appends,
+                swaps: spec.swaps,
+                scans: spec.scans,
+                writes: spec.writes,
+                keys: keys.clone(),
+                value_bytes: spec.value_bytes.unwrap_or(DEFAULT_VALUE_BYTES),
+                has_explicit_size: spec.value_bytes.is_some(),
+                closed_loop: spec.think_time.is_some(),
+                client_slot: (number, spec.clients),
+            };
+            send_admin_command(run, node, &AdminCommand::SetWorkload(Some(Rc::new(workload))), out);
+        }
+    }
+}

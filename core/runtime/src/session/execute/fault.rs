@@ -1,0 +1,45 @@
+//! Node faults other than crashes.
+
+use super::super::build::{EventBuffer, apply_disk_change};
+use super::super::run::Run;
+use super::{NameResolver, for_each_node};
+use crate::scenario::Command;
+use alloc::string::String;
+use shardlab_base::NodeId;
+
+/// Applies `command` to the named nodes. Without names, `disk` targets all nodes and `node` all
+/// workers.
+pub(super) fn inject(
+    run: &mut Run,
+    resolver: &NameResolver<'_>,
+    command: &Command,
+    names: &[String],
+    out: EventBuffer<'_>,
+) {
+    let nodes = match command {
+        Command::Disk(..) if names.is_empty() => (0..run.world.len() as u32).map(NodeId).collect(),
+        Command::Node(..) if names.is_empty() => run.nodes.data_nodes().collect(),
+        _ => resolver.nodes(run, names),
+    };
+    for_each_node(run, &nodes, |run, node| match command {
+        Command::Pause(_) => run.world.pause(node, out),
+        Command::Resume(_) => run.world.resume(node, out),
+        Command::Wipe(_) => run.world.wipe(node, out),
+        Command::Corrupt(_) => run.world.corrupt(node, out),
+        Command::Tear(_) => run.world.enable_torn_writes(node, out),
+        Command::Skew(_, by) => run.world.skew(node, *by, out),
+        Command::Drift(_, drift) => run.world.drift(node, *drift, out),
+        Command::Disk(_, change) => {
+            let mut profile = run.world.disk(node);
+            apply_disk_change(&mut profile, change);
+            run.world.set_disk(node, profile, out);
+        }
+        Command::Node(_, change) => run.world.set_work(node, *change, out),
+        _ => {}
+    });
+    match command {
+        Command::Skew(_, by) => run.record_clock_override(names, *by, None),
+        Command::Drift(_, drift) => run.record_clock_override(names, 0, Some(*drift)),
+        _ => {}
+    }
+}

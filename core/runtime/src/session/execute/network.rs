@@ -1,0 +1,75 @@
+//! Network faults: partitions, link changes and tampering with in-flight messages.
+
+use super::super::build::EventBuffer;
+use super::super::run::Run;
+use super::NameResolver;
+use crate::scenario::Command;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_sim::{LinkRule, NetworkPartition, NodeSelector};
+
+pub(super) fn apply(
+    run: &mut Run,
+    resolver: &NameResolver<'_>,
+    command: &Command,
+    out: EventBuffer<'_>,
+) {
+    let side = |run: &Run, names: &[String], other: &[String]| match names.is_empty() {
+        false => NodeSelector::Only(resolver.nodes(run, names)),
+        true => NodeSelector::AllExcept(resolver.nodes(run, other)),
+    };
+    match command {
+        Command::Partition { left, right, one_way } => {
+            let partition = NetworkPartition {
+                left: side(run, left, right),
+                right: side(run, right, left),
+                one_way: *one_way,
+            };
+            run.world.partition(partition, out);
+            run.world.name_partition(side_names(left, right), side_names(right, left));
+        }
+        Command::Heal => run.world.heal(out),
+        Command::Link { from, to, bidirectional, change } => {
+            let (sources, targets) = if from.is_empty() && to.is_empty() {
+                (NodeSelector::AllExcept(Vec::new()), NodeSelector::AllExcept(Vec::new()))
+            } else {
+                (side(run, from, to), side(run, to, from))
+            };
+            let rule = LinkRule { from: sources.clone(), to: targets.clone(), change: *change };
+            run.world.add_rule(rule, out);
+            run.world.name_rule(side_names(from, to), side_names(to, from));
+            if *bidirectional {
+                run.world.add_rule(LinkRule { from: targets, to: sources, change: *change }, out);
+                run.world.name_rule(side_names(to, from), side_names(from, to));
+            }
+        }
+        Command::Intercept { from, to, number, action } => {
+            for from in resolver.node(run, from) {
+                for to in resolver.node(run, to) {
+                    let number = number.saturating_sub(1) as usize;
+                    run.world.inject_message_fault(from, to, number, *action, out);
+                }
+            }
+        }
+        Command::Mutate { from, to, number, mutation } => {
+            for from in resolver.node(run, from) {
+                for to in resolver.node(run, to) {
+                    let number = number.saturating_sub(1) as usize;
+                    run.world.mutate_message(
+                        from,
+                        to,
+                        number,
+                        |message| message.mutated(mutation),
+                        out,
+                    );
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+/// The names that define a side, kept so that they also match nodes that join later.
+fn side_names<'n>(side: &'n [String], other: &'n [String]) -> &'n [String] {
+    if side.is_empty() { other } else { side }
+}

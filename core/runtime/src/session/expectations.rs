@@ -1,0 +1,542 @@
+//! Evaluates a scenario's expectations during a run and produces verdicts with evidence.
+
+use super::fact::{Verdict, VerdictBasis};
+use super::metric_source::{MetricSource, Number};
+use super::run::Truncation;
+use crate::client;
+use crate::lab::Registry;
+use crate::lab::metrics::ClusterMetrics;
+use crate::lab::{ErasedCheckInput, InvariantRef};
+use crate::scenario::{self, Assertion, Comparison, Expectation, Expected, Scenario};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+use shardlab_check::{PropertyMonitor, TemporalOperator};
+
+/// An expectation's invariant, looked up once in the registry.
+#[derive(Clone, Debug)]
+struct ResolvedInvariant {
+    invariant: InvariantRef,
+    /// The targeted clusters that define the invariant.
+    cluster_ids: Vec<usize>,
+}
+
+impl ResolvedInvariant {
+    /// Returns `None` for a metric assertion.
+    fn new(scenario: &Scenario, assertion: &Assertion) -> Option<Self> {
+        let Assertion::Invariant(keyword, of) = assertion else { return None };
+        let names = scenario.cluster_names().enumerate();
+        let targets = names.filter(|(_, name)| of.as_deref().is_none_or(|of| of == *name));
+        let supporting =
+            targets.map(|(at, _)| at).filter(|at| scenario.has_invariant(*at, keyword));
+        Some(Self {
+            invariant: scenario.labs.invariant(keyword)?,
+            cluster_ids: supporting.collect(),
+        })
+    }
+
+    fn inputs<'s>(&self, source: &MetricSource<'s>) -> impl Iterator<Item = ErasedCheckInput<'s>> {
+        let (monitors, metrics, scenario) = (source.monitors, source.metrics, source.scenario);
+        self.cluster_ids.iter().filter_map(move |at| {
+            let replicas =
+                scenario.clusters.get(*at).map_or(1, |spec| spec.common.replicas as usize);
+            let monitors = monitors.get(*at)?.as_ref()?;
+            let (metrics, now) = (metrics.clusters().get(*at)?, source.now);
+            Some(ErasedCheckInput { monitor: monitors, metrics, replicas, now })
+        })
+    }
+
+    /// Whether the invariant holds so far; `None` if no cluster defines it.
+    fn holds(&self, source: &MetricSource<'_>) -> Option<bool> {
+        let mut inputs = self.inputs(source).peekable();
+        inputs.peek()?;
+        Some(inputs.all(|cluster| self.invariant.holds(&cluster)))
+    }
+
+    fn describe(&self, source: &MetricSource<'_>) -> String {
+        let inputs: Vec<ErasedCheckInput<'_>> = self.inputs(source).collect();
+        match inputs.is_empty() {
+            true => String::from("not there"),
+            false => self.invariant.describe(&inputs, source.nodes),
+        }
+    }
+
+    fn evidence(&self, source: &MetricSource<'_>) -> Vec<u32> {
+        let inputs: Vec<ErasedCheckInput<'_>> = self.inputs(source).collect();
+        self.invariant.evidence(&inputs)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct ExpectationChecker {
+    monitors: Vec<PropertyMonitor>,
+    /// One entry per expectation; `None` for metric assertions.
+    resolved: Rc<[Option<ResolvedInvariant>]>,
+    /// Expectation index and measurement at the first violation of each `always` expectation.
+    first_violations: Vec<(usize, Rc<str>)>,
+    last_observed: (Time, u32),
+}
+
+impl ExpectationChecker {
+    #[must_use]
+    pub fn new(scenario: &Scenario) -> Self {
+        let expectations = scenario.expectations.iter();
+        let resolved: Rc<[_]> = expectations
+            .clone()
+            .map(|one| ResolvedInvariant::new(scenario, &one.assertion))
+            .collect();
+        let monitors = expectations.zip(resolved.iter());
+        let monitors = monitors
+            .map(|(one, resolved)| PropertyMonitor::new(quantifier(one, resolved.as_ref())));
+        Self {
+            monitors: monitors.collect(),
+            resolved,
+            first_violations: Vec::new(),
+            last_observed: (Time::ZERO, 0),
+        }
+    }
+
+    /// Restarts the deadlines of `eventually` expectations.
+    pub fn record_fault(&mut self, at: Time) {
+        for monitor in &mut self.monitors {
+            monitor.record_fault(at);
+        }
+    }
+
+    /// Observes the initial state, so that a condition that is true throughout counts from time
+    /// zero.
+    pub fn observe_initial(&mut self, source: MetricSource<'_>) {
+        let assertions = self.resolved.iter().zip(&source.scenario.expectations);
+        for (monitor, (resolved, expectation)) in self.monitors.iter_mut().zip(assertions) {
+            if matches!(monitor.operator(), TemporalOperator::Eventually(Some(_))) {
+                let result = evaluate(&source, &expectation.assertion, resolved.as_ref());
+                monitor.observe(source.now, 0, result != Some(false));
+            }
+        }
+    }
+
+    /// Re-evaluates the expectations after event `seq`.
+    pub fn observe(&mut self, source: MetricSource<'_>, seq: u32) {
+        let now = source.now;
+        self.last_observed = (now, seq);
+        let assertions = self.resolved.iter().zip(&source.scenario.expectations);
+        for (at, (monitor, (resolved, expectation))) in
+            self.monitors.iter_mut().zip(assertions).enumerate()
+        {
+            // End-of-run expectations are evaluated only in `verdicts`.
+            if monitor.operator() != TemporalOperator::AtEnd {
+                let result = evaluate(&source, &expectation.assertion, resolved.as_ref());
+                // An undefined metric neither violates nor witnesses an assertion.
+                let seen = match monitor.operator() {
+                    TemporalOperator::Sometimes => result == Some(true),
+                    TemporalOperator::Always
+                    | TemporalOperator::Eventually(_)
+                    | TemporalOperator::AtEnd => result != Some(false),
+                };
+                let is_first_violation = !seen
+                    && monitor.operator() == TemporalOperator::Always
+                    && monitor.decision(None).is_none();
+                if is_first_violation {
+                    let measured =
+                        format_measurement(&source, &expectation.assertion, resolved.as_ref());
+                    self.first_violations.push((at, measured.into()));
+                }
+                monitor.observe(now, seq, seen);
+            }
+        }
+    }
+
+    /// The conjuncts of expectation `number` that hold only vacuously, each with the reason.
+    #[must_use]
+    pub fn untested_conjuncts(
+        &self,
+        source: &MetricSource<'_>,
+        number: usize,
+    ) -> Vec<(&'static str, &'static str)> {
+        self.map_conjuncts(source, number, |invariant, cluster| invariant.vacuous_reason(cluster))
+    }
+
+    /// Applies `find` to each conjunct in each cluster. Returns the distinct results with the
+    /// conjuncts' names.
+    fn map_conjuncts<F: PartialEq>(
+        &self,
+        source: &MetricSource<'_>,
+        number: usize,
+        find: impl Fn(InvariantRef, &ErasedCheckInput<'_>) -> Option<F>,
+    ) -> Vec<(&'static str, F)> {
+        let expectation = source.scenario.expectations.get(number);
+        let (Some(Some(resolved)), Some(Assertion::Invariant(keyword, _))) =
+            (self.resolved.get(number), expectation.map(|one| &one.assertion))
+        else {
+            return Vec::new();
+        };
+        let mut found = Vec::new();
+        for (at, cluster) in resolved.cluster_ids.iter().zip(resolved.inputs(source)) {
+            let Some(spec) = source.scenario.cluster(*at) else { continue };
+            for conjunct in spec.kind.lab().conjuncts(keyword) {
+                let result = source
+                    .scenario
+                    .labs
+                    .invariant(conjunct)
+                    .and_then(|invariant| find(invariant, &cluster));
+                let result = result
+                    .map(|result| (conjunct, result))
+                    .filter(|result| !found.contains(result));
+                found.extend(result);
+            }
+        }
+        found
+    }
+
+    /// Evaluates expectation `number` on the current state alone. `None` if its subject does not
+    /// exist.
+    #[must_use]
+    pub fn holds_now(&self, source: &MetricSource<'_>, number: usize) -> Option<bool> {
+        let expectation = source.scenario.expectations.get(number)?;
+        evaluate(source, &expectation.assertion, self.resolved.get(number)?.as_ref())
+    }
+
+    #[must_use]
+    pub fn violated_conjuncts(
+        &self,
+        source: &MetricSource<'_>,
+        number: usize,
+    ) -> Vec<&'static str> {
+        let violated = self.map_conjuncts(source, number, |invariant, cluster| {
+            (!invariant.holds(cluster)).then_some(())
+        });
+        violated.into_iter().map(|(conjunct, ())| conjunct).collect()
+    }
+
+    /// The verdicts so far. Expectations still open when a run is truncated remain undecided.
+    #[must_use]
+    pub fn verdicts(
+        &self,
+        source: &MetricSource<'_>,
+        ended: bool,
+        truncated: Option<Truncation>,
+    ) -> Vec<Verdict> {
+        let ended = ended && truncated.is_none();
+        let assertions = self.resolved.iter().zip(&source.scenario.expectations);
+        let pairs = self.monitors.iter().zip(assertions);
+        pairs
+            .enumerate()
+            .map(|(number, (monitor, (resolved, expectation)))| {
+                let (mut monitor, resolved) = (monitor.clone(), resolved.as_ref());
+                let current = evaluate(source, &expectation.assertion, resolved);
+                if monitor.operator() == TemporalOperator::AtEnd {
+                    monitor.observe(source.now, self.last_observed.1, current == Some(true));
+                }
+                let end = ended.then_some((source.now, self.last_observed.1));
+                let mut decision = monitor.decision(end);
+                if current.is_none() && ended {
+                    // An expectation about a missing subject fails, negated or not.
+                    decision = decision.map(|decision| shardlab_check::Decision {
+                        holds: expectation.negated,
+                        ..decision
+                    });
+                }
+                let mut holds = decision.map(|decision| decision.holds != expectation.negated);
+                // A vacuous invariant satisfies neither the expectation nor its negation. One
+                // vacuous cluster suffices, because the assertion covers all of them, unless
+                // another has a violation.
+                let unbroken = decision.is_some_and(|decision| decision.holds);
+                let vacuous = resolved.filter(|_| ended && unbroken);
+                let vacuous = vacuous.and_then(|one| {
+                    let mut inputs = one.cluster_ids.iter().zip(one.inputs(source));
+                    inputs.find_map(|(cluster, of)| Some((Some(*cluster), one.invariant.vacuous_reason(&of)?)))
+                });
+                // Any comparison of a metric without samples is vacuous too.
+                let unmeasured = vacuous_reason(source, &expectation.assertion);
+                let vacuous = vacuous.or(unmeasured.filter(|_| ended).map(|why| (None, why)));
+                // Name the cluster if there are several.
+                let of = vacuous.and_then(|(cluster, _)| source.scenario.cluster(cluster?));
+                let of = of.filter(|it| !it.name.is_empty() && resolved.is_some_and(|it| it.cluster_ids.len() > 1));
+                let of = of.map_or_else(String::new, |it| format!(" by {}", it.name));
+                let vacuous = vacuous.map(|(_, why)| why);
+                if vacuous.is_some() {
+                    holds = Some(false);
+                }
+                let measured = match unmeasured {
+                    Some(_) if current.is_none() => String::from("nothing measured"),
+                    _ => format_measurement(source, &expectation.assertion, resolved),
+                };
+                let first_violation = self.first_violations.iter().find(|(at, _)| *at == number);
+                let first_violation = first_violation.map(|(_, measured)| &**measured).filter(|it| *it != measured);
+                // If the invariant is still violated, the current measurement is more informative.
+                let first_violation = first_violation.filter(|_| resolved.is_none() || current == Some(true));
+                let mut evidence = evidence(source, &expectation.assertion, resolved);
+                if evidence.is_empty() {
+                    // The end of the run is not an event that can be inspected.
+                    let shown = decision.filter(|one| end != Some((one.at, one.seq)));
+                    evidence.extend(shown.map(|decision| decision.seq));
+                }
+                let mut gloss = None;
+                Verdict {
+                    text: expectation.text.clone(),
+                    span: expectation.span, negated: expectation.negated,
+                    holds,
+                    reason: match (monitor.operator(), decision) {
+                        _ if vacuous.is_some() => format!(
+                            "{}: {}. So it does not count as held.",
+                            match resolved {
+                                Some(_) => format!("The law was never put to the test{of}"),
+                                None => String::from("There was nothing to measure"),
+                            },
+                            vacuous.unwrap_or_default()
+                        ),
+                        // The final value may differ from the one that decided the verdict.
+                        (TemporalOperator::Always, Some(one)) if let Some(first_violation) = first_violation => {
+                            let (at, description) = (Duration(one.at.0), keyword_description(source.scenario.labs, &expectation.assertion));
+                            format!("It was {first_violation} at {at}. By now {measured}: {description}.")
+                        }
+                        (TemporalOperator::Sometimes, Some(one)) if one.holds && current == Some(false) => {
+                            let (at, description) = (Duration(one.at.0), keyword_description(source.scenario.labs, &expectation.assertion));
+                            format!("It was so at {at}. By now {measured}: {description}.")
+                        }
+                        (TemporalOperator::Eventually(Some(within)), Some(one)) if !one.holds && monitor.is_late() => {
+                            let (at, fault) = (Duration(one.at.0), monitor.last_fault());
+                            let since = match fault {
+                                Time::ZERO => String::from("the start"),
+                                fault => format!("the last fault, at {}", Duration(fault.0)),
+                            };
+                            let late = one.at.since(fault);
+                            format!(
+                                "It is so only since {at}, {late} after {since}, and not within {within}. \
+                                 Now {measured}: {}.",
+                                keyword_description(source.scenario.labs, &expectation.assertion)
+                            )
+                        }
+                        _ => {
+                            let missing = current.is_none() && unmeasured.is_none();
+                            let reason = reason(source.scenario.labs, &expectation.assertion, &measured, holds, missing);
+                            gloss = holds.filter(|_| !missing).map(|_| self::describe_assertion(source.scenario.labs, &expectation.assertion));
+                            match truncated.filter(|_| holds.is_none()) {
+                                Some(truncated) => undecided_reason(&truncated, &reason),
+                                None => reason,
+                            }
+                        }
+                    },
+                    short_reason: gloss,
+                    measured: first_violation.map_or(measured.clone(), String::from),
+                    at: decision.map(|decision| decision.at),
+                    evidence,
+                    basis: match current {
+                        None if unmeasured.is_none() => VerdictBasis::Missing,
+                        _ if vacuous.is_some() => VerdictBasis::Vacuous,
+                        _ if holds.is_none() && truncated.is_some() => VerdictBasis::Truncated,
+                        _ => VerdictBasis::Measured,
+                    },
+                }
+            })
+            .collect()
+    }
+}
+
+fn quantifier(expectation: &Expectation, resolved: Option<&ResolvedInvariant>) -> TemporalOperator {
+    match expectation.quantifier {
+        // Invariants default to `always`.
+        scenario::TemporalQuantifier::AtEnd
+            if resolved.is_some_and(|one| !one.invariant.is_checked_at_end()) =>
+        {
+            TemporalOperator::Always
+        }
+        scenario::TemporalQuantifier::AtEnd => TemporalOperator::AtEnd,
+        scenario::TemporalQuantifier::Always => TemporalOperator::Always,
+        scenario::TemporalQuantifier::Sometimes => TemporalOperator::Sometimes,
+        scenario::TemporalQuantifier::Eventually(within) => TemporalOperator::Eventually(within),
+    }
+}
+
+/// Whether a value equal to the bound satisfies the comparison.
+fn is_inclusive(comparison: Comparison) -> bool {
+    match comparison {
+        Comparison::AtMost | Comparison::Equal | Comparison::AtLeast | Comparison::Within => true,
+        Comparison::Less | Comparison::NotEqual | Comparison::Greater => false,
+    }
+}
+
+/// Evaluates an assertion on the current state. `None` if its subject does not exist.
+fn evaluate(
+    source: &MetricSource<'_>,
+    assertion: &Assertion,
+    resolved: Option<&ResolvedInvariant>,
+) -> Option<bool> {
+    match assertion {
+        Assertion::Invariant(..) => resolved?.holds(source),
+        Assertion::Metric { metric, comparison, expected } => {
+            let number = source.evaluate(metric)?.millionths;
+            let against = |other: i64| match comparison {
+                Comparison::Less => number < other,
+                Comparison::AtMost => number <= other,
+                Comparison::Equal => number == other,
+                Comparison::NotEqual => number != other,
+                Comparison::AtLeast => number >= other,
+                Comparison::Greater => number > other,
+                Comparison::Within => false,
+            };
+            Some(match expected {
+                Expected::Number(other) => against(*other),
+                Expected::Metric(other) => against(source.evaluate(other)?.millionths),
+                Expected::Range(low, high) => (*low..=*high).contains(&number),
+            })
+        }
+    }
+}
+
+/// The reason a metric assertion is vacuous, if either operand has no samples.
+fn vacuous_reason(source: &MetricSource<'_>, assertion: &Assertion) -> Option<&'static str> {
+    match assertion {
+        Assertion::Invariant(..) => None,
+        Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
+            source.vacuous_reason(metric).or_else(|| source.vacuous_reason(other))
+        }
+        Assertion::Metric { metric, .. } => source.vacuous_reason(metric),
+    }
+}
+
+fn clusters<'s>(
+    source: &MetricSource<'s>,
+    of: Option<&str>,
+) -> impl Iterator<Item = &'s ClusterMetrics> {
+    let named = source.scenario.cluster_names().zip(source.metrics.clusters());
+    named.filter(move |(cluster, _)| of.is_none_or(|name| *cluster == name)).map(|(_, of)| of)
+}
+
+fn format_measurement(
+    source: &MetricSource<'_>,
+    assertion: &Assertion,
+    resolved: Option<&ResolvedInvariant>,
+) -> String {
+    match assertion {
+        Assertion::Metric { metric, comparison, expected } => {
+            let value = source.evaluate(metric);
+            // Rounding can make a value look equal to the bound. Avoid that where equality would
+            // change the result.
+            let beside = |number: Option<Number>, bound: Option<i64>| {
+                let bound = bound.filter(|_| {
+                    evaluate(source, assertion, resolved) != Some(is_inclusive(*comparison))
+                });
+                let shown = |number: Number| match bound {
+                    Some(bound) => number.format_distinct_from(bound),
+                    None => number.format(),
+                };
+                number.map_or_else(|| String::from("not there"), shown)
+            };
+            match expected {
+                Expected::Metric(other) => {
+                    let other = source.evaluate(other);
+                    let of = |number: Option<Number>| number.map(|number| number.millionths);
+                    format!("{} against {}", beside(value, of(other)), beside(other, of(value)))
+                }
+                Expected::Number(other) => beside(value, Some(*other)),
+                Expected::Range(low, high) => {
+                    let below = value.is_some_and(|value| value.millionths < *low);
+                    beside(value, Some(if below { *low } else { *high }))
+                }
+            }
+        }
+        Assertion::Invariant(..) => {
+            resolved.map_or_else(|| String::from("not there"), |resolved| resolved.describe(source))
+        }
+    }
+}
+
+/// Sequence numbers of the events that best support the verdict.
+fn evidence(
+    source: &MetricSource<'_>,
+    assertion: &Assertion,
+    resolved: Option<&ResolvedInvariant>,
+) -> Vec<u32> {
+    let metric = match assertion {
+        Assertion::Invariant(..) => {
+            return resolved.map_or_else(Vec::new, |resolved| resolved.evidence(source));
+        }
+        Assertion::Metric { metric, .. } => metric,
+    };
+    let inputs = clusters(source, metric.subject.as_deref());
+    let mut events: Vec<u32> = inputs.flat_map(|of| of.evidence(&metric.keyword)).collect();
+    events.sort();
+    events
+}
+
+/// Whether the assertion is vacuous without client operations.
+#[must_use]
+pub fn requires_operations(labs: Registry, assertion: &Assertion) -> bool {
+    let is_operation_metric = |keyword: &str| {
+        client::keywords::METRICS.iter().any(|(known, _)| *known == keyword)
+            || labs.keywords(|lab| lab.operation_metrics).any(|metric| metric == keyword)
+    };
+    match assertion {
+        // `durable` also covers preloaded keys, so it needs no operations.
+        Assertion::Invariant(keyword, _) => {
+            labs.invariant(keyword).is_some_and(|invariant| invariant.requires_operations())
+        }
+        Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
+            is_operation_metric(&metric.keyword) || is_operation_metric(&other.keyword)
+        }
+        Assertion::Metric { metric, .. } => is_operation_metric(&metric.keyword),
+    }
+}
+
+fn keyword_description(labs: Registry, assertion: &Assertion) -> &'static str {
+    let matches = |(known, _): &(&str, &str)| *known == assertion_keyword(assertion);
+    let description = match assertion {
+        Assertion::Invariant(..) => scenario::keywords::invariants(labs).find(matches),
+        Assertion::Metric { .. } => scenario::keywords::metrics(labs).find(matches),
+    };
+    description.map_or("", |(_, description)| description)
+}
+
+fn assertion_keyword(assertion: &Assertion) -> &str {
+    match assertion {
+        Assertion::Invariant(invariant, _) => invariant,
+        Assertion::Metric { metric, .. } => &metric.keyword,
+    }
+}
+
+/// Explains the lack of a verdict in a truncated run.
+#[must_use]
+pub fn undecided_reason(truncated: &Truncation, so_far: &str) -> String {
+    format!("Not decided. {} {so_far}", truncated.message())
+}
+
+fn reason(
+    labs: Registry,
+    assertion: &Assertion,
+    measured: &str,
+    holds: Option<bool>,
+    missing: bool,
+) -> String {
+    if missing {
+        return match assertion_keyword(assertion) {
+            keyword @ ("queue" | "busy") => format!(
+                "Work costs no time here, so there is no {keyword}: say first what a message costs, such as \
+                 node message 50us."
+            ),
+            "card-queue" => String::from(
+                "No network card here has a limit, so there is no card-queue: say first what one sends, such \
+                 as node card 10MB/s.",
+            ),
+            invariant if matches!(assertion, Assertion::Invariant(_, Some(_))) => {
+                format!("There is no cluster of that name here that has the law {invariant}.")
+            }
+            keyword => format!("There is no {keyword} of what runs here."),
+        };
+    }
+    match holds {
+        None => format!("So far {measured}: {}.", keyword_description(labs, assertion)),
+        Some(_) if matches!(assertion, Assertion::Invariant(..)) => {
+            format!("Measured: {measured}. {}", describe_assertion(labs, assertion))
+        }
+        Some(_) => format!("Measured {measured}: {}", describe_assertion(labs, assertion)),
+    }
+}
+
+/// The description that follows the measurement in a verdict's reason.
+fn describe_assertion(labs: Registry, assertion: &Assertion) -> String {
+    let prefix = if matches!(assertion, Assertion::Invariant(..)) { "The law: " } else { "" };
+    format!("{prefix}{}.", keyword_description(labs, assertion))
+}

@@ -1,0 +1,82 @@
+//! Tracks the intervals with an active fault, which charts shade.
+
+use super::fact::FaultInterval;
+use crate::lab::Process;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use shardlab_base::{NodeId, Time};
+use shardlab_sim::{Fault, LinkProfile, World};
+
+/// The currently active faults. Settings at time zero form the baseline.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FaultTracker {
+    /// Crashed, halted or paused nodes.
+    down_nodes: Vec<NodeId>,
+    partitioned: bool,
+    /// Maps `(node, is_disk)` to the baseline and current cost of its CPU or disk.
+    node_costs: BTreeMap<(NodeId, bool), (u32, u32)>,
+    /// Number of link rules at time zero.
+    initial_rules: u32,
+    /// One representative link per later rule, with its baseline cost and current profile.
+    links: BTreeMap<(NodeId, NodeId), (u32, LinkProfile)>,
+    pub(super) intervals: Vec<FaultInterval>,
+}
+
+impl FaultTracker {
+    pub(super) fn record_fault(
+        &mut self,
+        world: &World<Process>,
+        node: NodeId,
+        now: Time,
+        fault: &Fault,
+    ) {
+        match fault {
+            Fault::Crashed | Fault::Halted | Fault::Paused if !self.down_nodes.contains(&node) => {
+                self.down_nodes.push(node);
+            }
+            Fault::Started | Fault::Resumed => self.down_nodes.retain(|down| *down != node),
+            Fault::Partitioned { .. } => self.partitioned = true,
+            Fault::Healed => self.partitioned = false,
+            Fault::Network { rule } if now == Time::ZERO => self.initial_rules = rule.0 + 1,
+            Fault::Network { rule } => self.apply_link_rule(world, rule.0),
+            Fault::NodeCost { before: previous, after: current }
+            | Fault::Disk { before: previous, after: current }
+                if now > Time::ZERO =>
+            {
+                let key = (node, matches!(fault, Fault::Disk { .. }));
+                let baseline = self.node_costs.get(&key).map_or(previous.0, |known| known.0);
+                self.node_costs.insert(key, (baseline, current.0));
+            }
+            _ => {}
+        }
+        let is_degraded = self.partitioned
+            || !self.down_nodes.is_empty()
+            || self.node_costs.values().any(|(baseline, current)| current > baseline)
+            || self.links.values().any(|(baseline, current)| current.severity() > *baseline);
+        match self.intervals.last_mut().filter(|interval| interval.until.is_none()) {
+            Some(open) if !is_degraded => open.until = Some(now),
+            None if is_degraded => self.intervals.push(FaultInterval { from: now, until: None }),
+            _ => {}
+        }
+    }
+
+    /// Starts tracking a link that the rule matches, and applies the rule to all tracked links.
+    fn apply_link_rule(&mut self, world: &World<Process>, number: u32) {
+        let network = world.network();
+        let Some((rule, _)) = network.rule(number) else { return };
+        let nodes = || (0..world.len() as u32).map(NodeId);
+        let sample = nodes().filter(|from| rule.from.contains(*from)).find_map(|from| {
+            Some((from, nodes().find(|to| *to != from && rule.to.contains(*to))?))
+        });
+        if let Some((from, to)) = sample.filter(|sample| !self.links.contains_key(sample)) {
+            let [baseline, current] =
+                [self.initial_rules, number].map(|by| network.profile_as_of(by, from, to));
+            self.links.insert((from, to), (baseline.severity(), current));
+        }
+        for ((from, to), (_, current)) in self.links.iter_mut() {
+            if rule.from.contains(*from) && rule.to.contains(*to) {
+                rule.change.apply(current);
+            }
+        }
+    }
+}

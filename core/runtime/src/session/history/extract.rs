@@ -1,0 +1,349 @@
+//! Extracts one operation history per cluster from the trace.
+
+use crate::client::{self, OpKind, Outcome, ScanRows};
+use crate::lab::{Process, ScriptEvent, TraceEvent};
+use crate::session::fact::Role;
+use crate::session::run::Run;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_check::{ABSENT, Access, History, Input, OPEN, Operation, Output, Symbol};
+use shardlab_sim::{Event, SimEventKind, Trace};
+use shardlab_storage::{CowMap, Item, Key, Value, Version};
+
+/// Name of the synthetic client that writes preloaded keys.
+pub(super) const LOADER: &str = "loaded";
+
+#[derive(Clone, Debug, Default)]
+struct HistoryBuilder {
+    history: History,
+    /// Maps `(client, request ID)` to `(operation index, index within the batch)`.
+    pending: BTreeMap<(NodeId, u32), (u32, u32)>,
+    /// Client and causing event of the last invocation. Invocations from the same step form one
+    /// batch.
+    step: Option<(NodeId, u32)>,
+    /// Initial value and load event of each key not yet accessed.
+    loaded: BTreeMap<Symbol, (Symbol, u32)>,
+    clients: BTreeMap<NodeId, u32>,
+    /// Row limit and invocation event of each pending scan.
+    pending_scans: BTreeMap<(NodeId, u32), (u16, u32)>,
+    /// All loaded or written keys, tracked only if the run has scans. Written keys map to a
+    /// tombstone.
+    keys: CowMap<Item>,
+    /// Number of historical reads excluded from the history.
+    historical_reads: u64,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct HistoryExtractor {
+    builders: Vec<HistoryBuilder>,
+    /// Whether the trace contains a scan. `None` during the first pass, which determines only this.
+    scans: Option<bool>,
+    /// Sequence number of the next event to read.
+    next: u32,
+}
+
+fn is_scan(event: &Event<Process>) -> bool {
+    matches!(&event.kind, SimEventKind::Traced(TraceEvent::Client(client::ClientEvent::Invoked(it))) if matches!(it.verb, OpKind::Scan(_)))
+}
+
+impl HistoryExtractor {
+    pub(super) fn new(clusters: usize) -> Self {
+        Self { builders: alloc::vec![HistoryBuilder::default(); clusters], scans: None, next: 0 }
+    }
+
+    /// Reads up to `max_events` events. Returns true at the end of the trace.
+    pub(super) fn read(&mut self, trace: &Trace<Process>, run: &Run, max_events: u32) -> bool {
+        let mut events = trace.since(self.next).take(max_events as usize);
+        self.next = self.next.saturating_add(max_events);
+        let at_end = self.next >= trace.len();
+        let Some(scans) = self.scans else {
+            let found = events.any(is_scan);
+            if found || at_end {
+                (self.scans, self.next) = (Some(found), 0);
+            }
+            return at_end && self.read(trace, run, max_events);
+        };
+        events.for_each(|event| self.record_event(event, run, scans));
+        at_end
+    }
+
+    pub(super) fn has_scans(&self) -> bool {
+        self.scans == Some(true)
+    }
+
+    /// Removes the last cluster's history, as `(cluster index, history, excluded historical
+    /// reads)`.
+    pub(super) fn pop(&mut self) -> Option<(usize, History, u64)> {
+        let builder = self.builders.pop()?;
+        let historical_reads = builder.historical_reads;
+        Some((self.builders.len(), builder.finish(), historical_reads))
+    }
+
+    fn record_event(&mut self, event: &Event<Process>, run: &Run, scans: bool) {
+        let SimEventKind::Traced(note) = &event.kind else { return };
+        let Some(actor) = run.nodes.get(event.node) else { return };
+        let Some(builder) = self.builders.get_mut(actor.cluster) else { return };
+        if let TraceEvent::Script(ScriptEvent::Loaded(batch)) = note {
+            for item in &batch.items {
+                let key = builder.history.symbols.intern(item.key.text());
+                let value = builder.intern_value(&item.value);
+                builder.loaded.entry(key).or_insert((value, event.seq));
+                if scans {
+                    builder.keys.put(item.clone());
+                }
+            }
+        }
+        let TraceEvent::Client(note) = note else { return };
+        match note {
+            // Historical reads are checked by the `true-past` invariant.
+            client::ClientEvent::Invoked(invocation) if invocation.is_historical => {
+                builder.historical_reads += 1
+            }
+            client::ClientEvent::Invoked(invocation) if actor.role == Role::Client => {
+                let client::Invocation { op, verb, key, value, expected, .. } = &**invocation;
+                if scans && !verb.is_read() {
+                    builder.mark_written(key);
+                }
+                let key = builder.history.symbols.intern(key.text());
+                let mut intern = |value: Option<&Value>| {
+                    value.map_or(ABSENT, |value| builder.intern_value(value))
+                };
+                let (written, expected) = (intern(value.as_ref()), intern(expected.as_ref()));
+                let input =
+                    match verb {
+                        OpKind::Get => Input::Get,
+                        OpKind::Scan(count) => {
+                            builder.pending_scans.insert((event.node, *op), (*count, event.seq));
+                            return;
+                        }
+                        OpKind::Put => Input::Put(written),
+                        OpKind::Delete => Input::Delete,
+                        OpKind::Cas => Input::Cas(expected, written),
+                        // An appended value is always a string, even `null`.
+                        OpKind::Append => Input::Append(value.as_ref().map_or(ABSENT, |value| {
+                            builder.history.symbols.intern(&value.format())
+                        })),
+                    };
+                builder.record_invocation(
+                    (event.node, event.cause),
+                    *op,
+                    &actor.name,
+                    key,
+                    input,
+                    event.seq,
+                );
+            }
+            client::ClientEvent::Completed { op, outcome: Outcome::Rows(rows) } => {
+                builder.record_scan((event.node, *op), &actor.name, rows, event.seq);
+            }
+            client::ClientEvent::Completed { op, outcome } => {
+                builder.record_response(event.node, *op, outcome, event.seq);
+            }
+            client::ClientEvent::Invoked(_)
+            | client::ClientEvent::Redirected { .. }
+            | client::ClientEvent::Retried { .. }
+            | client::ClientEvent::Rejected { .. } => {}
+        }
+    }
+}
+
+impl HistoryBuilder {
+    /// Sorts by invocation time, which moves the initial writes to the front.
+    fn finish(mut self) -> History {
+        self.history.operations.sort_by_key(|it| (it.call_time, it.key));
+        self.history
+    }
+
+    fn intern_value(&mut self, intern_value: &Value) -> Symbol {
+        match intern_value {
+            Value::Tombstone => ABSENT,
+            Value::Text(text) => self.history.symbols.intern(text),
+            Value::Filler { .. } => self.history.symbols.intern(&intern_value.format()),
+        }
+    }
+
+    fn record_invocation(
+        &mut self,
+        step: (NodeId, u32),
+        op: u32,
+        name: &str,
+        key: Symbol,
+        input: Input,
+        seq: u32,
+    ) {
+        let previous = (self.step == Some(step)).then(|| self.history.operations.pop()).flatten();
+        self.record_initial_write(key);
+        let at = self.history.operations.len() as u32;
+        let batch_index = match previous {
+            Some(operation) => self.extend_batch(step.0, op, operation, (key, input)),
+            None => {
+                let client = self.client(step.0, name);
+                self.push(client, key, input, seq);
+                0
+            }
+        };
+        self.step = Some(step);
+        self.pending.insert((step.0, op), (at, batch_index));
+    }
+
+    /// On first access to a preloaded key, records its value as a write that completed at load
+    /// time.
+    fn record_initial_write(&mut self, key: Symbol) {
+        if let Some((value, loaded)) = self.loaded.remove(&key) {
+            let client = self.client(NodeId::WORLD, LOADER);
+            self.push(client, key, Input::Put(value), loaded);
+            self.complete_last(Output::Done, loaded);
+        }
+    }
+
+    /// Records that `key` may no longer have its initial value.
+    fn mark_written(&mut self, key: &Key) {
+        self.keys.put(Item { key: key.clone(), version: Version(0), value: Value::Tombstone });
+    }
+
+    /// Records a scan as one read per covered key, present or not. Unwritten keys found with their
+    /// initial value fit any linearization and are omitted, except for the start key.
+    fn record_scan(&mut self, scan_id: (NodeId, u32), name: &str, rows: &ScanRows, seq: u32) {
+        let Some((limit, called)) = self.pending_scans.remove(&scan_id) else { return };
+        for item in &rows.items {
+            if self.keys.get(&item.key).is_none() {
+                self.mark_written(&item.key);
+            }
+        }
+        let covered =
+            self.keys.by_text(rows.from.text()).take_while(|it| rows.covers(limit, &it.key));
+        let relevant = covered.filter(|it| {
+            it.key != rows.from && rows.get(&it.key).is_none_or(|found| found.value != it.value)
+        });
+        let mut keys: Vec<Key> = relevant.map(|it| it.key.clone()).collect();
+        keys.push(rows.from.clone());
+        for key in keys {
+            let found = rows.get(&key).map_or(ABSENT, |item| self.intern_value(&item.value));
+            let key = self.history.symbols.intern(key.text());
+            self.record_initial_write(key);
+            let client = self.client(scan_id.0, name);
+            self.push(client, key, Input::Get, called);
+            self.complete_last(Output::Found(found), seq);
+        }
+    }
+
+    /// Adds an access to the latest operation and returns its index in the batch.
+    fn extend_batch(
+        &mut self,
+        node: NodeId,
+        op: u32,
+        mut operation: Operation,
+        (key, input): (Symbol, Input),
+    ) -> u32 {
+        let output = Output::Unknown;
+        let accesses = &mut self.history.accesses;
+        let (first, count) = match operation.input {
+            Input::Batch(first, count) => (first, count),
+            single => {
+                accesses.push(Access { key: operation.key, input: single, output });
+                (accesses.len() as u32 - 1, 1)
+            }
+        };
+        accesses.push(Access { key, input, output });
+        operation.input = Input::Batch(first, count + 1);
+        // An initial write may have been inserted ahead of the batch, shifting its index.
+        let at = self.history.operations.len() as u32;
+        for before in op.saturating_sub(count)..op {
+            if let Some(pending) = self.pending.get_mut(&(node, before)) {
+                pending.0 = at;
+            }
+        }
+        self.history.operations.push(operation);
+        count
+    }
+
+    /// Logical timestamps are `2 * seq`, so that an initial write can return one tick after its
+    /// invocation.
+    fn push(&mut self, client: u32, key: Symbol, input: Input, seq: u32) {
+        self.history.operations.push(Operation {
+            client,
+            key,
+            input,
+            output: Output::Unknown,
+            call_time: seq * 2,
+            return_time: OPEN,
+            call_ref: seq,
+            return_ref: seq,
+        });
+    }
+
+    /// Completes the most recently pushed operation at event `seq`.
+    fn complete_last(&mut self, output: Output, seq: u32) {
+        if let Some(last) = self.history.operations.last_mut() {
+            (last.output, last.return_time, last.return_ref) = (output, seq * 2 + 1, seq);
+        }
+    }
+
+    fn record_response(&mut self, node: NodeId, op: u32, outcome: &Outcome, seq: u32) {
+        let Some((at, batch_index)) = self.pending.remove(&(node, op)) else { return };
+        let input = self.history.operations[at as usize].input;
+        let (request, access) = match input {
+            Input::Batch(first, _) => {
+                let access = (first + batch_index) as usize;
+                (self.history.accesses[access].input, Some(access))
+            }
+            single => (single, None),
+        };
+        let output = self.output(request, outcome);
+        let output = match (input, access) {
+            (Input::Batch(first, count), Some(access)) => {
+                self.history.accesses[access].output = output;
+                batch_output(&self.history.accesses[first as usize..(first + count) as usize])
+            }
+            _ => output,
+        };
+        let operation = &mut self.history.operations[at as usize];
+        operation.output = output;
+        operation.return_ref = seq;
+        if output != Output::Unknown {
+            operation.return_time = seq * 2;
+        }
+    }
+
+    fn output(&mut self, request: Input, outcome: &Outcome) -> Output {
+        let output = match outcome {
+            Outcome::Found(item) => Output::Found(self.intern_value(&item.value)),
+            Outcome::Absent => Output::Found(ABSENT),
+            Outcome::Written(_) | Outcome::Committed => Output::Done,
+            Outcome::CasMismatch(value) => Output::Found(self.intern_value(value)),
+            Outcome::Refused | Outcome::RolledBack => Output::Failed,
+            Outcome::Unknown | Outcome::Rows(_) => Output::Unknown,
+        };
+        // A response of the wrong type leaves the outcome unknown.
+        let is_compatible = match (request, output) {
+            (Input::Get, Output::Done) => false,
+            (Input::Get | Input::Cas(..), _) => true,
+            (_, output) => !matches!(output, Output::Found(_)),
+        };
+        if is_compatible { output } else { Output::Unknown }
+    }
+
+    fn client(&mut self, node: NodeId, name: &str) -> u32 {
+        if let Some(client) = self.clients.get(&node) {
+            return *client;
+        }
+        let symbol = self.history.symbols.intern(name);
+        let client = self.history.clients.len() as u32;
+        self.history.clients.push(symbol);
+        self.clients.insert(node, client);
+        client
+    }
+}
+
+/// A batch failed if any access failed, and succeeded once all have succeeded.
+fn batch_output(accesses: &[Access]) -> Output {
+    let any = |output: Output| accesses.iter().any(|access| access.output == output);
+    if any(Output::Failed) {
+        Output::Failed
+    } else if any(Output::Unknown) {
+        Output::Unknown
+    } else {
+        Output::Done
+    }
+}

@@ -1,0 +1,193 @@
+//! Checks an uploaded history file incrementally, so that the UI can show progress.
+
+use super::fact::{self, OperationHistoryView};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use shardlab_check::history::{Input, Operation};
+use shardlab_check::isolation::{self, IsolationReport};
+use shardlab_check::reader::{self, Format, HistoryParseError};
+use shardlab_check::{Budget, LinearizabilityChecker};
+
+#[derive(Clone, Debug)]
+pub struct HistoryFileCheck {
+    checker: LinearizabilityChecker,
+    /// The result for a transactional history, in which case `checker` only supplies the bars.
+    isolation: Option<IsolationReport>,
+}
+
+const BUDGET: Budget = Budget { work: 2_000_000_000, memory: 24 << 20 };
+
+pub fn format_names() -> impl Iterator<Item = &'static str> {
+    Format::ALL.into_iter().map(|(word, _)| word)
+}
+
+/// Uses the list-append model if any transaction appends, and the register model otherwise.
+fn check_transactions(bytes: &[u8]) -> Result<IsolationReport, (u32, String)> {
+    let lists = bytes.windows(7).any(|word| matches!(word, b"\"append" | b":append"));
+    let history = reader::transactions(bytes, lists).map_err(|it| (it.line, it.message))?;
+    Ok(isolation::check(&history))
+}
+
+/// Returns `(verdict, holds, reason)`.
+fn summarize(found: &IsolationReport) -> (String, Option<bool>, String) {
+    let (verdict, holds, reason) = match found.anomalies.is_empty() {
+        true if found.exhausted => ("unknown", None, "The search for cycles was given up."),
+        true if found.committed == 0 => ("unknown", None, "No transaction was committed."),
+        true => ("strict-serializable", Some(true), "What the transactions read shows no anomaly."),
+        false => {
+            let each =
+                found.anomalies.iter().map(|it| format!("{}: {}. ", it.name, it.description));
+            return (
+                format!("not {}", found.violated_levels().0.join(", not ")),
+                Some(false),
+                each.collect(),
+            );
+        }
+    };
+    (String::from(verdict), holds, String::from(reason))
+}
+
+impl HistoryFileCheck {
+    /// Parses a history, detecting the format if `kind` names none. Errors are `(line, message)`.
+    pub fn open(kind: &str, bytes: &[u8]) -> Result<Self, (u32, String)> {
+        let head = String::from_utf8_lossy(&bytes[..bytes.len().min(4_000)]);
+        let named = Format::ALL.into_iter().find(|(word, _)| *word == kind);
+        let format = named.map(|(_, format)| format).or_else(|| Format::detect(&head));
+        let Some(format) = format else {
+            let names: alloc::vec::Vec<&str> = format_names().collect();
+            let message = match bytes.is_empty() {
+                true => String::from("there is nothing in it"),
+                false => format!("this looks like no history: {}", names.join(", ")),
+            };
+            return Err((1, message));
+        };
+        let history =
+            format.read(bytes).map_err(|HistoryParseError { line, message }| (line, message))?;
+        let history = Rc::new(history);
+        let is_transaction =
+            |operation: &Operation| matches!(operation.input, Input::Transaction(_));
+        let has_transactions = history.operations.iter().any(is_transaction);
+        let checker = match has_transactions {
+            true => LinearizabilityChecker::unchecked(history),
+            false => LinearizabilityChecker::new(history.clone(), format.model(), BUDGET).map_err(
+                |unsupported| {
+                    let line = history.operations[unsupported.0 as usize].call_ref;
+                    (line, String::from("an operation that such an object does not have"))
+                },
+            )?,
+        };
+        let isolation = has_transactions.then(|| check_transactions(bytes)).transpose()?;
+        Ok(Self { checker, isolation })
+    }
+
+    /// Spends about `work` units. Returns true when done.
+    pub fn advance(&mut self, work: u64) -> bool {
+        self.checker.advance(work)
+    }
+
+    /// Returns `(decided, total)` operations.
+    #[must_use]
+    pub fn progress(&self) -> (u32, u32) {
+        self.checker.progress()
+    }
+
+    /// The result so far. Times are logical positions among all invocations and returns.
+    #[must_use]
+    pub fn to_view(&self, key: Option<&str>, counterexample_only: bool) -> OperationHistoryView {
+        let history = &**self.checker.history();
+        if let Some(found) = &self.isolation {
+            let (verdict, holds, reason) = summarize(found);
+            let view = fact::history_view(&self.checker, None, false, reason, &|_, moment| {
+                u64::from(moment)
+            });
+            return OperationHistoryView { verdict, holds, ..view };
+        }
+        let reason = match (self.checker.verdict(), self.checker.violation()) {
+            (_, Some(violation)) => {
+                let culprit = &history.operations[violation.culprit as usize];
+                let description = match violation.keys.len() {
+                    1 => history.format_operation(violation.culprit),
+                    _ => history.format_operation_with_keys(violation.culprit),
+                };
+                format!(
+                    "Line {}: {description} of client {} on {} fits no order; {} operations prove it.",
+                    culprit.return_ref,
+                    history.client_name(violation.culprit),
+                    history.format_keys(&violation.keys),
+                    violation.counterexample.len()
+                )
+            }
+            (verdict, None) => match fact::holds(verdict) {
+                Some(true) => String::from(fact::LINEARIZABLE_REASON),
+                _ => String::from("The budget was spent before it was clear: that is no yes."),
+            },
+        };
+        fact::history_view(&self.checker, key, counterexample_only, reason, &|_, moment| {
+            u64::from(moment)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const STALE: &str = "INFO  jepsen.util - 0 :invoke :write 1\nINFO  jepsen.util - 0 :ok :write 1
+INFO  jepsen.util - 1 :invoke :write 2\nINFO  jepsen.util - 1 :ok :write 2
+INFO  jepsen.util - 2 :invoke :read nil\nINFO  jepsen.util - 3 :invoke :read nil
+INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
+
+    #[test]
+    fn reports_minimal_counterexample() {
+        let mut trial = HistoryFileCheck::open("", STALE.as_bytes()).expect("a log");
+        while !trial.advance(5) {}
+        assert_eq!(trial.progress().1, 4);
+        let all = trial.to_view(None, false);
+        assert_eq!(
+            (all.verdict.as_str(), all.bars.len(), all.counterexample_len),
+            ("not linearizable", 4, 3)
+        );
+        assert!(all.reason.starts_with("Line 8: get 1 of client 2"), "{}", all.reason);
+        let numbers: alloc::vec::Vec<_> =
+            all.bars.iter().map(|bar| bar.linearization_index).collect();
+        assert_eq!(numbers, [Some(1), Some(2), None, Some(3)]);
+        assert_eq!((all.bars[1].state.as_str(), all.bars[2].culprit), ("2", true));
+        let few = trial.to_view(None, true);
+        assert!(few.bars.iter().all(|bar| bar.in_counterexample) && few.bars.len() == 3);
+    }
+
+    #[test]
+    fn parse_errors_report_line() {
+        assert_eq!(HistoryFileCheck::open("", b"").map(|_| ()).map_err(|(line, _)| line), Err(1));
+        assert_eq!(
+            HistoryFileCheck::open("", b"apples").map(|_| ()).map_err(|(line, _)| line),
+            Err(1)
+        );
+        let torn = STALE.replace("3 :ok :read 2", "3 :o");
+        assert_eq!(
+            HistoryFileCheck::open("", torn.as_bytes()).map(|_| ()).map_err(|(line, _)| line),
+            Err(7)
+        );
+    }
+
+    #[test]
+    fn checks_transaction_histories() {
+        let text = r#"[{"process": 0, "type": "invoke", "value": [["append", 1, 1]]},
+{"process": 1, "type": "invoke", "value": [["r", 1, null]]},
+{"process": 0, "type": "ok", "value": [["append", 1, 1]]},
+{"process": 1, "type": "ok", "value": [["r", 1, [1]]]}]"#;
+        let mut trial = HistoryFileCheck::open("", text.as_bytes()).expect("transactions");
+        assert!(trial.advance(1));
+        let view = trial.to_view(None, true);
+        assert_eq!((view.verdict.as_str(), view.bars.len()), ("strict-serializable", 2));
+        assert!(view.bars.iter().all(|bar| bar.linearization_index.is_none() && bar.to.is_some()));
+        assert!(view.bars[1].label.contains("[1]"), "{:?}", view.bars[1]);
+        // Aborting the writer turns the same read into G1a.
+        let text = text.replacen("\"ok\"", "\"fail\"", 1);
+        let view =
+            HistoryFileCheck::open("", text.as_bytes()).expect("transactions").to_view(None, true);
+        assert_eq!((&*view.verdict, view.holds), ("not read-committed", Some(false)));
+        assert!(view.reason.starts_with("G1a: "), "{}", view.reason);
+    }
+}

@@ -1,0 +1,146 @@
+//! Explains a linearizability violation in one sentence.
+
+use super::extract::LOADER;
+use crate::lab::Process;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_base::Time;
+use shardlab_check::{Access, History, Input, Output, Symbol, Violation};
+use shardlab_sim::Trace;
+
+pub(super) fn describe_violation(
+    history: &History,
+    violation: &Violation,
+    trace: &Trace<Process>,
+) -> String {
+    let culprit = &history.operations[violation.culprit as usize];
+    if violation.keys.len() > 1 || culprit.is_batch() {
+        return describe_multi_key(history, violation, trace);
+    }
+    let key = history.symbols.display(culprit.key);
+    let client_name = |at: u32| history.client_name(at).to_string();
+    let time_of = |seq: u32| trace.get(seq).map_or(Time::ZERO, |event| event.at);
+    let observation = match (culprit.input, culprit.output) {
+        (Input::Get, Output::Found(found)) => format!(
+            "{} read {key} = {} at {}",
+            client_name(violation.culprit),
+            history.format_value(found),
+            time_of(culprit.return_ref)
+        ),
+        _ => format!(
+            "{} was answered at {}: {} of {key} {}",
+            client_name(violation.culprit),
+            time_of(culprit.return_ref),
+            history.format_call(violation.culprit),
+            history.format_return(violation.culprit)
+        ),
+    };
+    let observed = match (culprit.input, culprit.output) {
+        (Input::Get, Output::Found(found)) => Some(found),
+        (Input::Cas(from, _), Output::Done) => Some(from),
+        _ => None,
+    };
+    let written_value = |at: &u32| match history.operations[*at as usize].input {
+        Input::Put(value) | Input::Cas(_, value) => Some(value),
+        Input::Delete => Some(shardlab_check::ABSENT),
+        Input::Batch(..) => {
+            // A batch's last write to the key wins.
+            let accesses = history.accesses_of(&history.operations[*at as usize]);
+            let accesses = accesses.filter(|access| access.key == culprit.key);
+            let write = |access: Access| match access.input {
+                Input::Put(value) | Input::Cas(_, value) => Some(value),
+                Input::Delete => Some(shardlab_check::ABSENT),
+                _ => None,
+            };
+            accesses.filter_map(write).last()
+        }
+        _ => None,
+    };
+    if observed.is_some_and(|observed| observed != shardlab_check::ABSENT)
+        && violation.counterexample.len() == 1
+        && !violation.counterexample.iter().any(|at| written_value(at) == observed)
+    {
+        return format!("{observation}, and nobody had written that.");
+    }
+    // Find the last operation that completed before the culprit began and implies a different
+    // value.
+    let before = violation.counterexample.iter().filter(|at| {
+        let operation = &history.operations[**at as usize];
+        let found = match operation.output {
+            Output::Found(found) => Some(found),
+            _ => written_value(at),
+        };
+        **at != violation.culprit && operation.return_time < culprit.call_time && found != observed
+    });
+    let last = before.max_by_key(|at| history.operations[**at as usize].return_time);
+    let Some(last) = last else {
+        let count = violation.counterexample.len();
+        return format!("{observation}, and no order of these {count} operations explains it.");
+    };
+    let operation = &history.operations[*last as usize];
+    let time = time_of(operation.return_ref);
+    if client_name(*last) == LOADER {
+        return format!(
+            "{observation}, though {} was there from the start.",
+            history.format_call(*last)
+        );
+    }
+    match (operation.input, operation.output) {
+        (Input::Get, Output::Found(found)) => {
+            let found = history.format_value(found);
+            format!("{observation}, after {} had read {found} at {time}.", client_name(*last))
+        }
+        (Input::Put(value), _) => {
+            let value = history.format_value(value);
+            format!(
+                "{observation}, after {}'s write of {value} had been acknowledged at {time}.",
+                client_name(*last)
+            )
+        }
+        _ => format!(
+            "{observation}, after {}'s {} had been acknowledged at {time}.",
+            client_name(*last),
+            history.format_call(*last)
+        ),
+    }
+}
+
+/// Describes a violation across keys, naming the batch that was observed partially applied.
+fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Process>) -> String {
+    let operation = |at: u32| &history.operations[at as usize];
+    let time_of =
+        |at: u32| trace.get(operation(at).return_ref).map_or(Time::ZERO, |event| event.at);
+    let describe = |at: u32| {
+        format!("{}'s {}", history.client_name(at), history.format_operation_with_keys(at))
+    };
+    let culprit = violation.culprit;
+    let observation = format!("{} was answered at {}", describe(culprit), time_of(culprit));
+    let others = || violation.counterexample.iter().copied().filter(|at| *at != culprit);
+    // The last operation that completed before the culprit began.
+    let completed = others().filter(|at| operation(*at).return_time < operation(culprit).call_time);
+    let last = completed.max_by_key(|at| operation(*at).return_time);
+    let after = last.map_or_else(String::new, |last| {
+        format!(" after {} had been at {}", describe(last), time_of(last))
+    });
+    // The last batch is the partially observed one.
+    let is_batch = |at: &u32| operation(*at).is_batch() && violation.keys.len() > 1;
+    let batch = others().rfind(|at| Some(*at) != last && is_batch(at));
+    let batch = batch.or(Some(culprit).filter(is_batch));
+    let atomicity_note = batch.map_or_else(String::new, |batch| match batch == culprit {
+        true => String::from(", which is one operation"),
+        false => format!(", and {} is one operation", describe(batch)),
+    });
+    let mut keys: Vec<Symbol> = Vec::new();
+    for access in violation.counterexample.iter().flat_map(|at| history.accesses_of(operation(*at)))
+    {
+        if !keys.contains(&access.key) && violation.keys.contains(&access.key) {
+            keys.push(access.key);
+        }
+    }
+    let count = violation.counterexample.len();
+    format!(
+        "{observation}{after}{atomicity_note}: no order of these {count} operations on {} explains it.",
+        history.format_keys(&keys)
+    )
+}

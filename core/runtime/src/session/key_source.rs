@@ -1,0 +1,242 @@
+//! Key sources for `load` statements: patterns, inline lists and CSV files.
+
+use crate::client::pattern::KeyPattern;
+use crate::scenario::{LoadSource, LoadSpec, Scenario};
+use alloc::borrow::Cow;
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::text::csv::{ColumnReader, column_of};
+use shardlab_placement::failure_domain::FailureDomain;
+use shardlab_placement::keys::{KeySet, KeySetBuilder};
+use shardlab_storage::Key;
+
+/// Input file contents by name.
+pub type Files = BTreeMap<String, Rc<[u8]>>;
+
+/// Keys beyond this limit in one file are ignored.
+pub const MAX_FILE_KEYS: usize = 2_000_000;
+
+pub fn keys<'l>(load: &'l LoadSpec, files: &'l Files) -> impl Iterator<Item = Cow<'l, [u8]>> {
+    let (mut pattern, mut listed, mut lines) = (None, [].iter(), None);
+    match &load.source {
+        LoadSource::Pattern(text) => pattern = Some((text, 0..u64::from(load.count))),
+        LoadSource::List(keys) => listed = keys.iter(),
+        LoadSource::File { name, column } => {
+            lines = files.get(name).map(|bytes| column_of(bytes, column));
+        }
+    }
+    let generated = pattern.into_iter().flat_map(|(text, numbers)| {
+        let pattern = KeyPattern::new(text, load.count);
+        numbers.map(move |number| Cow::Owned(pattern.text(number).into_bytes()))
+    });
+    let read = lines.into_iter().flatten().take(MAX_FILE_KEYS).map(Cow::Owned);
+    generated.chain(listed.map(|key| Cow::Borrowed(key.as_bytes()))).chain(read)
+}
+
+/// Approximate number of evenly spaced rows sampled from a large file.
+const TARGET_SAMPLE_ROWS: usize = 20_000;
+
+/// Samples file keys for traffic. Keeps duplicates, so that key frequency follows the file. Empty
+/// without files.
+pub fn sample_file_keys(scenario: &Scenario, files: &Files) -> Vec<Key> {
+    let mut rows = Vec::new();
+    for load in &scenario.loads {
+        let LoadSource::File { name, column } = &load.source else { continue };
+        let Some(bytes) = files.get(name) else { continue };
+        let mut reader = ColumnReader::new(bytes, column);
+        let mut rest = &bytes[..];
+        // Bytes to skip between samples. Reading resumes at the next row boundary.
+        let skipped = (bytes.len() / TARGET_SAMPLE_ROWS).saturating_sub(ESTIMATED_ROW_BYTES);
+        while let Some(cell) = reader.next(&mut rest, true) {
+            rows.push(Key::new(&String::from_utf8_lossy(cell)));
+            if skipped > 0 {
+                let next = rest.iter().skip(skipped).position(|byte| *byte == b'\n');
+                let Some(next) = next else { break };
+                reader.begin_row();
+                rest = &rest[skipped + next + 1..];
+            }
+        }
+    }
+    rows
+}
+
+const ESTIMATED_ROW_BYTES: usize = 64;
+
+/// A resumable position in the keys of several loads.
+#[derive(Clone, Debug, Default)]
+pub struct LoadCursor {
+    /// Index of the current load.
+    load: usize,
+    keys_read: usize,
+    reader: Option<LoadReader>,
+    text: Vec<u8>,
+}
+
+impl LoadCursor {
+    /// Returns `(load index, key index within the load, key)`.
+    pub fn next<'c>(
+        &'c mut self,
+        loads: &[&'c LoadSpec],
+        files: &Files,
+    ) -> Option<(usize, usize, &'c [u8])> {
+        loop {
+            let load = *loads.get(self.load)?;
+            let reader = self.reader.get_or_insert_with(|| LoadReader::new(load, files));
+            let found = match (reader, &load.source) {
+                (LoadReader::Pattern(pattern), _) if self.keys_read < load.count as usize => {
+                    self.text.clear();
+                    pattern.write(self.keys_read as u64, &mut self.text);
+                    true
+                }
+                (LoadReader::List, LoadSource::List(keys)) => self.keys_read < keys.len(),
+                (LoadReader::File { bytes, at, column }, _) if self.keys_read < MAX_FILE_KEYS => {
+                    self.text.clear();
+                    let mut rest = &bytes[*at..];
+                    let cell = column.next(&mut rest, true);
+                    let found = cell.map(|cell| self.text.extend_from_slice(cell)).is_some();
+                    *at = bytes.len() - rest.len();
+                    found
+                }
+                _ => false,
+            };
+            if found {
+                break;
+            }
+            self.skip_load();
+        }
+        let (load, number) = (self.load, self.keys_read);
+        self.keys_read += 1;
+        let key = match &loads[load].source {
+            LoadSource::List(keys) => keys[number].as_bytes(),
+            LoadSource::Pattern(_) | LoadSource::File { .. } => &self.text[..],
+        };
+        Some((load, number, key))
+    }
+
+    pub fn skip_load(&mut self) {
+        (self.load, self.keys_read, self.reader) = (self.load + 1, 0, None);
+    }
+}
+
+/// Builds a `KeySet` incrementally.
+#[derive(Clone, Debug, Default)]
+pub struct KeyCollector {
+    set: KeySetBuilder,
+    cursor: LoadCursor,
+}
+
+#[derive(Clone, Debug)]
+enum LoadReader {
+    Pattern(KeyPattern),
+    List,
+    /// A CSV file, read up to byte offset `at`.
+    File {
+        bytes: Rc<[u8]>,
+        at: usize,
+        column: Box<ColumnReader>,
+    },
+}
+
+impl KeyCollector {
+    #[must_use]
+    pub fn count(&self) -> usize {
+        self.set.len()
+    }
+
+    /// Collects up to `max_keys` more keys. Returns the set once the loads are exhausted.
+    pub fn step(&mut self, loads: &[&LoadSpec], files: &Files, max_keys: usize) -> Option<KeySet> {
+        for _ in 0..max_keys {
+            let Some((.., key)) = self.cursor.next(loads, files) else {
+                return Some(core::mem::take(&mut self.set).finish());
+            };
+            if !self.set.push(key) {
+                self.cursor.skip_load();
+            }
+        }
+        None
+    }
+}
+
+impl LoadReader {
+    fn new(load: &LoadSpec, files: &Files) -> Self {
+        match &load.source {
+            LoadSource::Pattern(text) => Self::Pattern(KeyPattern::new(text, load.count)),
+            LoadSource::List(_) => Self::List,
+            LoadSource::File { name, column } => match files.get(name) {
+                Some(bytes) => Self::File {
+                    bytes: bytes.clone(),
+                    at: 0,
+                    column: Box::new(ColumnReader::new(bytes, column)),
+                },
+                None => Self::List,
+            },
+        }
+    }
+}
+
+/// The loads that apply to `cluster`.
+#[must_use]
+pub fn loads_of<'s>(scenario: &'s Scenario, cluster: &str) -> Vec<&'s LoadSpec> {
+    let applies = |load: &&LoadSpec| load.cluster.as_ref().is_none_or(|name| name == cluster);
+    scenario.loads.iter().filter(applies).collect()
+}
+
+#[must_use]
+pub fn key_set(scenario: &Scenario, cluster: &str, files: &Files) -> KeySet {
+    let mut collector = KeyCollector::default();
+    let loads = loads_of(scenario, cluster);
+    loop {
+        if let Some(set) = collector.step(&loads, files, usize::MAX) {
+            return set;
+        }
+    }
+}
+
+/// The region and rack of a node.
+#[must_use]
+pub fn node_location(scenario: &Scenario, short: &str, full: &str) -> FailureDomain {
+    let mut location = FailureDomain::default();
+    for (number, spec) in (1..).zip(&scenario.locations) {
+        if spec.nodes.iter().any(|name| name == short || name == full) {
+            *(if spec.is_region { &mut location.region } else { &mut location.rack }) = number;
+        }
+    }
+    location
+}
+
+/// Length of the file prefix searched for a column.
+const PROBE_BYTES: usize = 65_536;
+
+#[must_use]
+pub fn lacks_column(table: &[u8], column: &str) -> bool {
+    let mut head = &table[..table.len().min(PROBE_BYTES)];
+    ColumnReader::new(head, column).next(&mut head, true).is_none()
+}
+
+/// Each `(file, column)` that the scenario loads but the supplied file lacks.
+#[must_use]
+pub fn missing_columns(scenario: &Scenario, files: &Files) -> Vec<(String, String)> {
+    let missing = |load: &LoadSpec| {
+        let LoadSource::File { name, column } = &load.source else { return None };
+        lacks_column(files.get(name)?, column).then(|| (name.clone(), column.clone()))
+    };
+    scenario.loads.iter().filter_map(missing).collect()
+}
+
+/// Files that the scenario loads but that have not been supplied.
+#[must_use]
+pub fn missing_files(scenario: &Scenario, files: &Files) -> Vec<String> {
+    let mut names = Vec::new();
+    for load in &scenario.loads {
+        if let LoadSource::File { name, .. } = &load.source
+            && !files.contains_key(name)
+            && !names.contains(name)
+        {
+            names.push(name.clone());
+        }
+    }
+    names
+}

@@ -1,0 +1,271 @@
+//! Opens, reloads and computes a session, either synchronously or incrementally.
+
+use super::Session;
+use super::key_cache::{KeyCache, KeyCacheBuilder, Progress};
+use super::key_source::Files;
+use super::script::Script;
+use super::startup;
+use super::time_series::TimeSeries;
+use super::timeline::Timeline;
+use crate::lab::Registry;
+use crate::scenario;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{BudgetRef, ExecutionBudget, Time};
+
+/// Startup work units that take about as long as one event.
+const WORK_PER_EVENT: u64 = 64;
+
+/// Creates the timeline, deferring an expensive startup in incremental mode.
+fn new_timeline(script: &Script, incremental: bool) -> Timeline {
+    match incremental && startup::is_expensive(&script.scenario) {
+        true => Timeline::unstarted(script),
+        false => Timeline::new(script),
+    }
+}
+
+impl Session {
+    /// Opens a scenario. Never fails; errors are reported by `diagnostics`.
+    #[must_use]
+    pub fn open(labs: Registry, text: &str) -> Self {
+        Self::open_with(labs, text, Rc::default())
+    }
+
+    /// Like `open`, with input files.
+    #[must_use]
+    pub fn open_with(labs: Registry, text: &str, files: Rc<Files>) -> Self {
+        Self::create(labs, text, files, &KeyCache::default(), (false, None))
+    }
+
+    /// Opens a scenario, deferring expensive work to `compute`. Placement analyses have no keys
+    /// until then; see `startup_progress`.
+    #[must_use]
+    pub fn open_incremental(labs: Registry, text: &str) -> Self {
+        Self::open_incremental_with(labs, text, Rc::default())
+    }
+
+    /// Like `open_incremental`, with input files.
+    #[must_use]
+    pub fn open_incremental_with(labs: Registry, text: &str, files: Rc<Files>) -> Self {
+        Self::create(labs, text, files, &KeyCache::default(), (true, None))
+    }
+
+    /// Like `open_incremental`, but halts before any event that exceeds `budget`. See `halted`.
+    #[must_use]
+    pub fn open_with_budget(labs: Registry, text: &str, budget: &'static ExecutionBudget) -> Self {
+        Self::create(labs, text, Rc::default(), &KeyCache::default(), (true, Some(budget)))
+    }
+
+    /// Opens another scenario that shares this session's files and key cache.
+    #[must_use]
+    pub fn open_sibling(&self, text: &str) -> Self {
+        let Script { files, key_cache, budget, .. } = &self.script;
+        Self::create(self.labs(), text, files.clone(), key_cache, (self.incremental, *budget))
+    }
+
+    fn create(
+        labs: Registry,
+        text: &str,
+        files: Rc<Files>,
+        key_cache: &KeyCache,
+        (incremental, budget): (bool, BudgetRef),
+    ) -> Self {
+        let (scenario, diagnostics) = scenario::parse(labs, text);
+        let cache_builder = KeyCacheBuilder::new(&scenario, &files, key_cache);
+        let is_deferred = incremental && cache_builder.is_expensive();
+        let key_cache = if is_deferred {
+            KeyCache::default()
+        } else {
+            KeyCache::build(&scenario, &files, key_cache)
+        };
+        let script = Script { budget, ..Script::new(scenario, files, key_cache) };
+        let timeline = new_timeline(&script, incremental);
+        let view = timeline.checkpoint_at(Time::ZERO).clone();
+        Self {
+            text: String::from(text),
+            script,
+            diagnostics,
+            timeline,
+            view,
+            revision: 1,
+            undo_stack: Vec::new(),
+            redo_stack: Vec::new(),
+            branches: Vec::new(),
+            time_series: TimeSeries::default(),
+            checked_histories: None,
+            history_checker: None,
+            history_requested: false,
+            incremental,
+            cache_builder: is_deferred.then_some(cache_builder),
+            pending_seek: None,
+            blocked_seek: None,
+        }
+    }
+
+    /// Returns `None` once the run has started.
+    #[must_use]
+    pub fn startup_progress(&self) -> Option<Progress> {
+        let cache_builder = self.cache_builder.as_ref().map(KeyCacheBuilder::progress);
+        cache_builder.or_else(|| {
+            let done = self.timeline.startup_work_done()?;
+            let total = startup::estimated_work(&self.script.scenario).max(done + 1);
+            Some(Progress {
+                done,
+                total,
+                clusters_done: self.precomputed_cluster_count(),
+                placing: false,
+            })
+        })
+    }
+
+    /// Returns `None` if no seek is pending.
+    #[must_use]
+    pub fn seek_progress(&self) -> Option<Progress> {
+        let target = self.pending_seek?;
+        // If the frontier is already past the target, the view is the run doing the work.
+        let ahead =
+            self.timeline.frontier().prepare_progress().or_else(|| self.view.prepare_progress());
+        let (done, total) = ahead
+            .map_or((self.frontier_time().min(target).0, target.0), |(done, total)| {
+                (done as u64, total as u64)
+            });
+        Some(Progress {
+            done,
+            total: total.max(1),
+            clusters_done: self.precomputed_cluster_count(),
+            placing: false,
+        })
+    }
+
+    /// Cancels a pending seek or, during startup, undoes the last edit. Returns false if neither is
+    /// possible.
+    pub fn cancel(&mut self) -> bool {
+        if self.startup_progress().is_none() {
+            return self.pending_seek.take().is_some();
+        }
+        let undone = self.can_undo();
+        self.undo();
+        undone
+    }
+
+    /// Whether startup or a seek is still in progress.
+    #[must_use]
+    pub fn has_pending_work(&self) -> bool {
+        self.cache_builder.is_some() || self.pending_seek.is_some() || self.is_starting()
+    }
+
+    pub(super) fn is_starting(&self) -> bool {
+        self.timeline.startup_work_done().is_some()
+    }
+
+    /// Adds an input file and restarts the run.
+    pub fn add_file(&mut self, name: &str, bytes: &[u8]) {
+        let mut files = (*self.script.files).clone();
+        files.insert(String::from(name), Rc::from(bytes));
+        let text = core::mem::take(&mut self.text);
+        self.reload(text, Rc::new(files));
+        self.revision += 1;
+    }
+
+    /// Replaces the source, keeping the part of the run that both scenarios share.
+    pub(super) fn set_source(&mut self, text: String) {
+        self.reload(text, self.script.files.clone());
+    }
+
+    fn reload(&mut self, text: String, files: Rc<Files>) {
+        let (scenario, diagnostics) = scenario::parse(self.labs(), &text);
+        let previous = match self.cache_builder.take() {
+            Some(cache_builder) => Rc::new(cache_builder.into_cache()),
+            None => self.script.key_cache.clone(),
+        };
+        let cache_builder = KeyCacheBuilder::new(&scenario, &files, &previous);
+        let is_deferred = self.incremental && cache_builder.is_expensive();
+        let key_cache = if is_deferred {
+            KeyCache::default()
+        } else {
+            KeyCache::build(&scenario, &files, &previous)
+        };
+        let script =
+            Script { budget: self.script.budget, ..Script::new(scenario, files, key_cache) };
+        let now = self.blocked_seek.unwrap_or(self.seek_target());
+        match self
+            .script
+            .divergence_time(&script)
+            .filter(|_| !is_deferred && self.script.key_cache.is_complete() && !self.is_starting())
+        {
+            Some(time) => self.timeline.invalidate_from(time, &self.view),
+            None => self.timeline = new_timeline(&script, self.incremental),
+        }
+        (self.checked_histories, self.history_checker) = (None, None);
+        self.time_series = TimeSeries::default();
+        self.text = text;
+        self.script = script;
+        self.diagnostics = diagnostics;
+        self.cache_builder = is_deferred.then_some(cache_builder);
+        self.view = self.timeline.checkpoint_at(now).clone();
+        self.seek(now.min(self.script.end));
+    }
+
+    /// Advances startup or the frontier by about `max_events` events. Returns true once the run has
+    /// ended or halted and any pending seek or history check is done.
+    pub fn compute(&mut self, max_events: u32) -> bool {
+        if let Some(cache_builder) = &mut self.cache_builder {
+            let work = u64::from(max_events).saturating_mul(WORK_PER_EVENT);
+            if cache_builder.step(&self.script.scenario, work) {
+                self.start();
+            }
+            return false;
+        }
+        if self.is_starting() {
+            let mut work = u64::from(max_events).saturating_mul(WORK_PER_EVENT);
+            if self.timeline.start(&self.script, &mut work) {
+                self.reset_view_to(self.seek_target());
+            }
+            return self.halted().is_some();
+        }
+        if !self.is_complete() {
+            self.timeline.extend(&self.script, max_events);
+            self.roll_back_interrupted(self.seek_target());
+            self.advance_history_check();
+            self.revision += 1;
+        } else if self.history_checker.is_some() {
+            self.advance_history_check();
+            self.revision += 1;
+        }
+        if let Some(target) = self.pending_seek {
+            self.seek(target);
+        }
+        let is_done = self.is_complete() || self.timeline.is_at_halt(&self.script);
+        is_done && self.pending_seek.is_none() && self.history_checker.is_none()
+    }
+
+    /// Computes the whole run without checkpoints. Seeking still works, but replays from the start.
+    pub fn run_to_end(&mut self) {
+        while !self.compute_without_checkpoints(100_000) {}
+    }
+
+    pub(super) fn compute_without_checkpoints(&mut self, max_events: u32) -> bool {
+        self.timeline.skip_checkpoints = true;
+        let is_done = self.compute(max_events);
+        self.timeline.skip_checkpoints = false;
+        is_done
+    }
+
+    /// Starts the run once the key cache is complete.
+    fn start(&mut self) {
+        if let Some(cache_builder) = self.cache_builder.take() {
+            let now = self.seek_target();
+            self.script.key_cache = Rc::new(cache_builder.into_cache());
+            self.timeline = new_timeline(&self.script, self.incremental);
+            self.reset_view_to(now);
+        }
+    }
+
+    pub(super) fn reset_view_to(&mut self, time: Time) {
+        (self.checked_histories, self.history_checker) = (None, None);
+        self.time_series = TimeSeries::default();
+        self.view = self.timeline.checkpoint_at(Time::ZERO).clone();
+        self.seek(time);
+    }
+}

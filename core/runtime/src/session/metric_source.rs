@@ -1,0 +1,346 @@
+//! Evaluates the scenario language's metrics by name.
+
+use super::fact::Role;
+use crate::client;
+use crate::lab::metrics::{ClusterMetrics, RunMetrics};
+use crate::lab::{ClusterMonitor, Process};
+use crate::scenario::table::TableSpec;
+use crate::scenario::{self, MetricName, Scenario};
+use alloc::vec::Vec;
+use core::ops::Range;
+use shardlab_base::NodeTable;
+use shardlab_base::number::{MAX_MILLIONTHS, fraction_millionths, imbalance};
+use shardlab_base::text::KeywordDoc;
+use shardlab_base::{NodeId, Time};
+use shardlab_sim::{CpuLoad, World};
+
+pub use shardlab_base::number::{DisplayUnit, Number};
+
+/// The run state from which metrics and invariants are evaluated.
+#[derive(Clone, Copy, Debug)]
+pub struct MetricSource<'r> {
+    pub metrics: &'r RunMetrics,
+    /// Invariant monitors, indexed by cluster.
+    pub monitors: &'r [Option<ClusterMonitor>],
+    pub nodes: &'r NodeTable,
+    pub world: &'r World<Process>,
+    pub scenario: &'r Scenario,
+    pub now: Time,
+}
+
+fn contains_keyword(keywords: &[KeywordDoc], keyword: &str) -> bool {
+    keywords.iter().any(|(known, _)| *known == keyword)
+}
+
+#[must_use]
+pub fn is_table_metric(keyword: &str) -> bool {
+    contains_keyword(scenario::table::METRICS, keyword)
+}
+
+impl MetricSource<'_> {
+    /// The reason an existing metric has no samples. `None` if any targeted cluster has samples.
+    #[must_use]
+    pub fn vacuous_reason(&self, name: &MetricName) -> Option<&'static str> {
+        let keyword = name.keyword.as_str();
+        let of = name.subject.as_deref();
+        let targets = self.scenario.cluster_names().enumerate();
+        let targets = targets.filter(|(_, cluster)| of.is_none_or(|of| of == *cluster));
+        let reports_metric = |at: &usize| {
+            let kind = self.scenario.cluster(*at).map(|it| &it.kind);
+            match kind.is_some_and(|kind| kind.lab().is_precomputed) {
+                true => self.metrics.clusters().get(*at).is_some_and(|m| {
+                    self.scenario.labs.metric(keyword, core::iter::once(&m.lab), self.now).is_some()
+                }),
+                false => {
+                    kind.is_some_and(|kind| kind.lab().has_machines)
+                        && self.scenario.has_metric(*at, keyword)
+                }
+            }
+        };
+        let indexes: Vec<usize> = targets.map(|(at, _)| at).filter(reports_metric).collect();
+        let per_cluster: Vec<_> =
+            indexes.iter().filter_map(|at| self.metrics.clusters().get(*at)).collect();
+        if per_cluster.is_empty() {
+            return None;
+        }
+        let lab_reason = || {
+            let mut per_cluster = per_cluster.iter().map(|m| m.lab.vacuous_reason(keyword));
+            let first = per_cluster.next()??;
+            per_cluster.all(|other| other.is_some()).then_some(first)
+        };
+        let key_reason = || {
+            let is_key_metric = matches!(
+                keyword,
+                "lost"
+                    | "balance"
+                    | "spread"
+                    | "moved"
+                    | "moved-keys"
+                    | "unavailable"
+                    | "unavailable-now"
+                    | "unavailable-time"
+            );
+            let is_analysis = |at: &usize| {
+                self.scenario.cluster(*at).is_some_and(|it| it.kind.lab().is_precomputed)
+            };
+            let mut keyed = indexes.iter().zip(&per_cluster).map(|(at, m)| match is_analysis(at) {
+                true => m.lab.vacuous_reason(keyword).is_none(),
+                false => m.common.ledger.has_acknowledged(),
+            });
+            let mut none = || !keyed.any(|has| has);
+            (is_key_metric && none()).then_some("there was no key, and nobody wrote one")
+        };
+        // Lab-specific clients do not appear in the shared client metrics.
+        let has_lab_clients = |at: &usize| {
+            self.scenario
+                .cluster(*at)
+                .is_some_and(|it| it.kind.capabilities().reports_client_metric(keyword))
+        };
+        let client_reason =
+            || client::metrics::vacuous_reason(keyword, &per_cluster.iter().map(|m| &m.client));
+        let client_reason =
+            if indexes.iter().any(has_lab_clients) { None } else { client_reason() };
+        client_reason.or_else(lab_reason).or_else(key_reason)
+    }
+
+    /// The metric's value; `None` if it is undefined for its subject.
+    #[must_use]
+    pub fn evaluate(&self, name: &MetricName) -> Option<Number> {
+        if is_table_metric(&name.keyword) {
+            return self.table_metric(&name.keyword, name.subject.as_deref());
+        }
+        let keyword = name.keyword.as_str();
+        let clusters = match &name.subject {
+            None => 0..self.scenario.cluster_names().count(),
+            Some(of) => match self.scenario.cluster_names().position(|cluster| cluster == of) {
+                Some(at) => at..at + 1,
+                None => return self.node_metric(keyword, of),
+            },
+        };
+        // Hot path: called on every metric change, so avoid allocating.
+        let per_cluster = self.metrics.clusters().get(clusters.clone()).unwrap_or_default();
+        if client::metrics::is_read_metric(keyword)
+            && per_cluster.iter().all(|m| m.client.read_latency.total() == 0)
+        {
+            return None;
+        }
+        let kinds = clusters.clone().filter_map(|at| self.scenario.cluster(at)).map(|it| &it.kind);
+        let lab_metrics = per_cluster.iter().map(|m| &m.lab);
+        if let Some(number) = self.scenario.labs.metric(keyword, lab_metrics, self.now) {
+            return Some(number);
+        }
+        let has_machines = clusters.is_empty() || kinds.clone().any(|kind| kind.lab().has_machines);
+        match keyword {
+            "touched" if per_cluster.iter().all(|m| m.scanned_partitions.is_none()) => return None,
+            "touched" => {}
+            // The remaining metrics need simulated machines.
+            _ if !has_machines => return None,
+            // A metric that no cluster reports is undefined, not zero.
+            _ if (self.scenario.labs.metric_owner(keyword).is_some()
+                || contains_keyword(client::keywords::METRICS, keyword))
+                && !clusters.clone().any(|at| self.scenario.has_metric(at, keyword)) =>
+            {
+                return None;
+            }
+            "queue" | "busy" | "disk-queue" | "card-queue" => {
+                let in_clusters = |node: &NodeId| {
+                    self.nodes.get(*node).is_some_and(|entry| clusters.contains(&entry.cluster))
+                };
+                let nodes = (0..self.world.len() as u32).map(NodeId).filter(in_clusters);
+                return self.load_metric(keyword, nodes);
+            }
+            _ => {}
+        }
+        let overdue = || clusters.clone().map(|cluster| self.overdue(cluster)).sum();
+        client::metrics::aggregate(
+            keyword,
+            &per_cluster.iter().map(|m| &m.client),
+            self.now,
+            overdue,
+        )
+        .or_else(|| self.cluster_metric(keyword, clusters, per_cluster))
+    }
+
+    /// Operations pending past the cluster's timeout, plus those queued behind them.
+    pub(super) fn overdue(&self, cluster: usize) -> u64 {
+        let queued =
+            |client| self.world.machine(client).map_or(0, |process| process.queued_count());
+        let both = self.scenario.cluster(cluster).zip(self.metrics.clusters().get(cluster));
+        both.map_or(0, |(it, of)| of.client.overdue(self.now, it.common.timeout.0, &queued))
+    }
+
+    /// A key or message metric, aggregated over `clusters`.
+    fn cluster_metric(
+        &self,
+        keyword: &str,
+        clusters: Range<usize>,
+        per_cluster: &[ClusterMetrics],
+    ) -> Option<Number> {
+        let sum = |f: fn(&ClusterMetrics) -> u64| -> u64 { per_cluster.iter().map(f).sum() };
+        let keys = || sum(|m| m.common.ledger.keys());
+        Some(match keyword {
+            "moved" => Number::share(fraction_millionths(sum(|m| m.common.ledger.moved()), keys())),
+            "moved-keys" => Number::count(sum(|m| m.common.ledger.moved())),
+            "moved-bytes" => Number::bytes(sum(|m| m.common.ledger.copied().bytes)),
+            "copied" => Number::count(sum(|m| m.common.ledger.copied().keys)),
+            "balance" => Number::ratio(clusters.map(|at| self.balance(at).0).max().unwrap_or(0)),
+            "spread" => Number::ratio(clusters.map(|at| self.balance(at).1).max().unwrap_or(0)),
+            "keys" => Number::count(keys()),
+            "bytes" => {
+                let of = |at: usize| {
+                    self.storage_nodes(at).map(|node| self.usage(at, node).1).sum::<u64>()
+                };
+                Number::bytes(clusters.map(of).sum())
+            }
+            "share" => Number::share(1_000_000),
+            "lost" => Number::count(sum(|m| m.common.ledger.lost())),
+            "unavailable" => Number::count(sum(|m| m.common.ledger.peak_unavailable())),
+            "unavailable-now" => Number::count(sum(|m| m.common.ledger.unavailable())),
+            "unavailable-time" => {
+                let longest = per_cluster.iter().map(|m| m.common.ledger.longest_outage(self.now));
+                Number::time(longest.max().unwrap_or(0))
+            }
+            "messages-per-read" => {
+                let caused = sum(|m| m.read_cost.millionths());
+                let reads = sum(|m| m.client.read_latency.total()).max(1);
+                Number::ratio(i64::try_from(caused / reads).unwrap_or(MAX_MILLIONTHS))
+            }
+            "messages" => Number::count(sum(|m| m.messages)),
+            "sent-bytes" => Number::bytes(sum(|m| m.sent_bytes)),
+            "lost-messages" => Number::count(sum(|m| m.lost_messages)),
+            "touched" => {
+                let touched = per_cluster.iter().filter_map(|m| m.scanned_partitions);
+                Number::count(touched.map(|touched| u64::from(touched.0)).sum())
+            }
+            _ => return None,
+        })
+    }
+
+    /// A metric of a named lab object other than a node.
+    fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
+        let (clusters, short) = super::name::resolve_prefix(self.scenario, name);
+        let of = |at: usize| self.metrics.clusters().get(at)?.lab.object_metric(keyword, short);
+        clusters.into_iter().find_map(of)
+    }
+
+    /// A metric of one table, or summed over all.
+    fn table_metric(&self, keyword: &str, of: Option<&str>) -> Option<Number> {
+        let tables = self.scenario.tables.iter();
+        let tables: Vec<_> = tables.filter(|t| of.is_none_or(|name| t.name == name)).collect();
+        if tables.is_empty() {
+            return None;
+        }
+        let sum = |f: &dyn Fn(&TableSpec) -> u64| {
+            tables.iter().map(|table| f(table)).fold(0, u64::saturating_add)
+        };
+        let before = || sum(&|t| t.table.mean_bytes_read(&t.table.unpartitioned(), &t.queries));
+        let after = || sum(&|t| t.table.mean_bytes_read(&t.effective_groups(), &t.queries));
+        let bytes = match keyword {
+            "read-before" => before(),
+            "read-after" => after(),
+            "stored-before" => sum(&|t| t.table.bytes_stored(&t.table.unpartitioned())),
+            "stored-after" => sum(&|t| t.table.bytes_stored(&t.effective_groups())),
+            _ => {
+                let millionths = fraction_millionths(after(), before());
+                return Some(Number { millionths, unit: DisplayUnit::Share });
+            }
+        };
+        Some(Number::bytes(bytes))
+    }
+
+    /// A metric summed over all nodes that `name` matches.
+    fn node_metric(&self, keyword: &str, name: &str) -> Option<Number> {
+        let nodes = self.nodes.resolve(name);
+        if nodes.is_empty() {
+            return self.object_metric(keyword, name);
+        }
+        if matches!(keyword, "queue" | "busy" | "disk-queue" | "card-queue") {
+            return self.load_metric(keyword, nodes.into_iter());
+        }
+        let (mut keys, mut bytes, mut all) = (0, 0, 0);
+        let mut lab_value: Option<Number> = None;
+        for node in nodes {
+            let actor = self.nodes.get(node)?;
+            let (node_keys, node_bytes) = self.usage(actor.cluster, node);
+            keys += node_keys;
+            bytes += node_bytes;
+            let metrics = self.metrics.clusters().get(actor.cluster)?;
+            all += metrics.common.ledger.keys();
+            let more = metrics.lab.node_metric(keyword, node);
+            lab_value = match (lab_value, more) {
+                (Some(one), Some(two)) => Some(Number {
+                    millionths: one.millionths.saturating_add(two.millionths),
+                    ..one
+                }),
+                (one, two) => one.or(two),
+            };
+        }
+        match keyword {
+            "keys" => Some(Number::count(keys)),
+            "bytes" => Some(Number::bytes(bytes)),
+            "share" => Some(Number {
+                millionths: fraction_millionths(keys, all),
+                unit: DisplayUnit::Share,
+            }),
+            _ => lab_value,
+        }
+    }
+
+    /// The highest queue length or utilization among `nodes`; `None` if that cost is not simulated.
+    fn load_metric(&self, keyword: &str, nodes: impl Iterator<Item = NodeId>) -> Option<Number> {
+        match keyword {
+            "disk-queue" => {
+                let queues = nodes.filter_map(|node| self.world.disk_peak_queue_len(node));
+                return queues.max().map(|peak| Number::count(peak.into()));
+            }
+            "card-queue" => {
+                let queues = nodes.filter_map(|node| self.world.network().nic_peak_queue_len(node));
+                return queues.max().map(|peak| Number::count(peak.into()));
+            }
+            _ => {}
+        }
+        let loads: Vec<CpuLoad> = nodes.filter_map(|node| self.world.load(node)).collect();
+        Some(match keyword {
+            "queue" => {
+                let peak = loads.iter().map(|load| load.peak_queue_len).max()?;
+                Number::count(peak.into())
+            }
+            _ => {
+                let busy_time = loads.iter().map(|load| load.busy_time.0).max()?;
+                Number {
+                    millionths: fraction_millionths(busy_time, self.now.0),
+                    unit: DisplayUnit::Share,
+                }
+            }
+        })
+    }
+
+    fn storage_nodes(&self, cluster: usize) -> impl Iterator<Item = NodeId> {
+        let actors = (0..).zip(self.nodes.all());
+        actors
+            .filter(move |(_, actor)| actor.cluster == cluster && actor.role == Role::Storage)
+            .map(|(node, _)| NodeId(node))
+    }
+
+    fn usage(&self, cluster: usize, node: NodeId) -> (u64, u64) {
+        let metrics = self.metrics.clusters().get(cluster);
+        let usage = metrics.map(|metrics| metrics.common.ledger.usage(node)).unwrap_or_default();
+        (usage.keys, usage.bytes)
+    }
+
+    /// Max-to-mean ratio and coefficient of variation of key counts, over nodes that hold keys or
+    /// are placement members.
+    fn balance(&self, cluster: usize) -> (i64, i64) {
+        let Some(spec) = self.scenario.cluster(cluster) else { return (0, 0) };
+        let is_member = |node: NodeId| {
+            let known = self.metrics.clusters().get(cluster)?.common.membership.get(&node).copied();
+            let number = self.nodes.get(node)?.short_name.strip_prefix('n')?.parse::<u32>().ok()?;
+            Some(spec.kind.lab().uses_placement && known.unwrap_or(number <= spec.common.nodes))
+        };
+        let key_counts =
+            self.storage_nodes(cluster).map(|node| (node, self.usage(cluster, node).0));
+        let key_counts =
+            key_counts.filter(|(node, keys)| *keys > 0 || is_member(*node) == Some(true));
+        imbalance(&key_counts.map(|(_, keys)| keys).collect::<Vec<u64>>())
+    }
+}

@@ -1,0 +1,191 @@
+//! Playback: advancing, seeking and single-stepping.
+
+use super::timeline::StepBudget;
+use super::{Session, Truncation};
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+use shardlab_sim::SimEventKind;
+
+/// Work allowed per seek call in incremental mode.
+const SEEK_BUDGET: StepBudget = StepBudget { work: 4_000_000, events: 5_000 };
+
+/// Replaying this many events is cheaper than copying a checkpoint.
+const REPLAY_THRESHOLD: u64 = 2_000;
+
+impl Session {
+    /// The playback position.
+    #[must_use]
+    pub fn now(&self) -> Time {
+        self.view.now()
+    }
+
+    /// The target of the pending seek, or else the playback position.
+    #[must_use]
+    pub fn seek_target(&self) -> Time {
+        self.pending_seek.unwrap_or_else(|| self.now())
+    }
+
+    /// The actual end time if known, and the scheduled one otherwise.
+    #[must_use]
+    pub fn end(&self) -> Time {
+        self.timeline.frontier().ended.unwrap_or(self.script.end)
+    }
+
+    /// The furthest time computed.
+    #[must_use]
+    pub fn frontier_time(&self) -> Time {
+        self.timeline.frontier().ended.unwrap_or_else(|| self.timeline.frontier().now())
+    }
+
+    /// Whether the whole run has been computed.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.timeline.frontier().ended.is_some()
+    }
+
+    /// Set if a resource limit ended the run early.
+    #[must_use]
+    pub fn truncated(&self) -> Option<Truncation> {
+        self.timeline.frontier().truncated
+    }
+
+    /// Increases whenever a view model may have changed.
+    #[must_use]
+    pub fn revision(&self) -> u64 {
+        self.revision
+    }
+
+    /// Advances playback. A pending seek to a later time takes precedence.
+    pub fn advance(&mut self, duration: Duration) {
+        if self.cache_builder.is_none() && !self.is_starting() {
+            self.replay_to((self.now() + duration).max(self.seek_target()));
+        }
+    }
+
+    /// Seeks to `target`. In incremental mode a long seek stays pending, and `compute` continues
+    /// it.
+    pub fn seek(&mut self, target: Time) {
+        let target = target.min(self.script.end);
+        if target < self.now() {
+            self.view = self.timeline.checkpoint_at(target).clone();
+        }
+        self.replay_to(target);
+        self.revision += 1;
+    }
+
+    fn replay_to(&mut self, target: Time) {
+        let target = target.min(self.script.end);
+        if self.is_starting() {
+            self.pending_seek = Some(target);
+            return;
+        }
+        if self.pending_seek != Some(target) || self.halted().is_some_and(|halt| halt <= target) {
+            self.blocked_seek = self.halted().filter(|halt| *halt <= target).and(Some(target));
+        }
+        let target = match self.halted() {
+            Some(Time::ZERO) => return self.pending_seek = None,
+            Some(halt) => target.min(Time(halt.0 - 1)),
+            None => target,
+        };
+        let budget = self.seek_budget();
+        let is_computed = self.timeline.extend_to(&self.script, target, budget);
+        if self.roll_back_interrupted(target) {
+            return;
+        }
+        self.advance_history_check();
+        let before = self.view.world.seq();
+        let checkpoint = self.timeline.checkpoint_at(target);
+        if checkpoint.world.seq() > before
+            && checkpoint.progress() > self.view.progress() + REPLAY_THRESHOLD
+        {
+            self.view = checkpoint.clone();
+        }
+        let work_limit = self.view.work().saturating_add(budget.work);
+        // Wait for the frontier; running ahead of it would compute events twice.
+        let mut arrived = is_computed;
+        let mut discarded = Vec::new();
+        while arrived && self.view.next_event_time(&self.script).is_some_and(|due| due <= target) {
+            arrived = self.view.work() < work_limit;
+            if !arrived || !self.view.step(&self.script, &mut discarded) {
+                break;
+            }
+            discarded.clear();
+        }
+        self.pending_seek = (!arrived).then_some(target);
+        if arrived && self.view.ended.is_none() && self.view.now() < target {
+            self.view.world.advance_to(target);
+        }
+        if self.view.world.seq() != before {
+            self.revision += 1;
+        }
+    }
+
+    fn seek_budget(&self) -> StepBudget {
+        if self.incremental { SEEK_BUDGET } else { StepBudget { work: u64::MAX, events: u32::MAX } }
+    }
+
+    /// Moves to just after the next event.
+    pub fn step_event(&mut self) {
+        self.step_until(|_| true);
+    }
+
+    /// Moves to just after the next message is delivered or lost.
+    pub fn step_message(&mut self) {
+        self.step_until(|kind| {
+            matches!(kind, SimEventKind::Delivered { .. } | SimEventKind::Lost { .. })
+        });
+    }
+
+    fn step_until(&mut self, should_stop: impl Fn(&SimEventKind<crate::lab::Process>) -> bool) {
+        if self.is_starting() {
+            return;
+        }
+        let budget = self.seek_budget();
+        let work_limit = self.view.work().saturating_add(budget.work);
+        let mut events = Vec::new();
+        while let Some(due) = self.view.next_event_time(&self.script) {
+            if self.halted().is_some_and(|halt| halt <= due) {
+                break;
+            }
+            // Over budget: fall back to an incremental seek, which includes all events at that
+            // time.
+            if !self.timeline.extend_to(&self.script, due, budget) || self.view.work() >= work_limit
+            {
+                self.pending_seek = Some(due);
+                break;
+            }
+            events.clear();
+            if !self.view.step(&self.script, &mut events)
+                || events.iter().any(|e| should_stop(&e.kind))
+            {
+                break;
+            }
+        }
+        self.roll_back_interrupted(self.seek_target());
+        self.advance_history_check();
+        self.revision += 1;
+    }
+
+    /// Moves to just before the previous event.
+    pub fn step_back(&mut self) {
+        if self.is_starting() {
+            return;
+        }
+        let seq = self.view.world.seq();
+        let start = self.timeline.checkpoint_before(seq).clone();
+        let mut boundary = start.world.seq();
+        let mut probe = start.clone();
+        let mut discarded = Vec::new();
+        while probe.world.seq() < seq && probe.step(&self.script, &mut discarded) {
+            if probe.world.seq() < seq {
+                boundary = probe.world.seq();
+            }
+            discarded.clear();
+        }
+        self.view = start;
+        while self.view.world.seq() < boundary && self.view.step(&self.script, &mut discarded) {
+            discarded.clear();
+        }
+        self.revision += 1;
+    }
+}

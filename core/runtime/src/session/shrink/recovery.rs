@@ -1,0 +1,319 @@
+//! Pairs recovery statements with their faults: `restart n3` undoes `crash n3`, and `heal` all
+//! earlier partitions.
+//!
+//! The shrinker removes a recovery exactly when it removes all of its faults. Removing only the
+//! recovery would make a transient fault permanent; removing only the crash would turn `restart n3`
+//! into a power cycle.
+
+use crate::scenario::{ClusterSpec, Command, Scenario, Statement, TargetedCommand, When};
+use crate::session::build::apply_disk_change;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, Time};
+use shardlab_sim::{DiskProfile, LinkProfile, NodeCostChange};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FaultKind {
+    /// A crash, or a disk fault that requires a restart.
+    Power,
+    Pause,
+    Partition,
+    /// A link setting, by index.
+    Link(usize),
+    /// A disk setting, by index.
+    Disk(usize),
+    /// A processing cost, by index.
+    NodeCost(usize),
+    ClockSkew,
+    ClockDrift,
+    /// State changed by the lab-specific command with this keyword.
+    Lab(&'static str),
+    Membership,
+}
+
+/// A fault kind and the affected node or link; `None` means all.
+type FaultTarget = (FaultKind, Option<String>);
+
+/// A target, and whether the statement recovers it (true) or breaks it (false).
+type Effect = (FaultTarget, bool);
+
+/// Each recovery statement's line, with the lines of the faults it undoes.
+pub fn recoveries(scenario: &Scenario) -> Vec<(u32, Vec<u32>)> {
+    let (mut timed, mut others): (Vec<(Time, usize)>, Vec<&Statement>) = (Vec::new(), Vec::new());
+    for (number, statement) in scenario.statements.iter().enumerate() {
+        match statement.when {
+            When::Start => {}
+            When::At(at) => timed.push((at, number)),
+            When::Every { .. } | When::On { .. } => others.push(statement),
+        }
+    }
+    timed.sort();
+    let timed: Vec<&Statement> =
+        timed.into_iter().map(|(_, number)| &scenario.statements[number]).collect();
+    let mut offsets = BTreeMap::new();
+    let mut with_effects = |statements: &[&Statement]| -> Vec<(u32, Vec<Effect>)> {
+        let effects = |it: &&Statement| (it.line, effects(scenario, &it.command, &mut offsets));
+        statements.iter().map(effects).collect()
+    };
+    let (timed, others) = (with_effects(&timed), with_effects(&others));
+    // Repeated and triggered statements may run before or after any other.
+    let injected = |statements: &[(u32, Vec<Effect>)]| -> Vec<(FaultTarget, u32)> {
+        let each = statements.iter().flat_map(|(line, effects)| {
+            effects
+                .iter()
+                .filter(|(_, recovers)| !recovers)
+                .map(|(target, _)| (target.clone(), *line))
+        });
+        each.collect()
+    };
+    let untimed_faults = injected(&others);
+    let mut active: Vec<(FaultTarget, u32)> = Vec::new();
+    let mut found = Vec::new();
+    for (line, effects) in &timed {
+        let mut faults = Vec::new();
+        for (recovery, _) in effects.iter().filter(|(_, recovers)| *recovers) {
+            faults.extend(recovered_lines(recovery, &active));
+            faults.extend(recovered_lines(recovery, &untimed_faults));
+            active.retain(|(target, _)| !covers(recovery, target));
+        }
+        let faulted = effects.iter().filter(|(_, recovers)| !recovers);
+        active.extend(faulted.map(|(target, _)| (target.clone(), *line)));
+        found.push((*line, faults, effects));
+    }
+    let all: Vec<(FaultTarget, u32)> =
+        untimed_faults.iter().cloned().chain(injected(&timed)).collect();
+    for (line, effects) in &others {
+        let recovery = effects.iter().filter(|(_, recovers)| *recovers);
+        let faults = recovery.flat_map(|(recovery, _)| recovered_lines(recovery, &all)).collect();
+        found.push((*line, faults, effects));
+    }
+    found
+        .into_iter()
+        // A statement that also injects a fault is not a recovery.
+        .filter(|(_, faults, effects)| {
+            !faults.is_empty() && effects.iter().all(|(_, recovers)| *recovers)
+        })
+        .map(|(line, mut faults, _)| {
+            faults.sort();
+            faults.dedup();
+            (line, faults)
+        })
+        .collect()
+}
+
+fn recovered_lines<'a>(
+    recovery: &'a FaultTarget,
+    faulted: &'a [(FaultTarget, u32)],
+) -> impl Iterator<Item = u32> + 'a {
+    faulted.iter().filter(|(target, _)| overlaps(recovery, target)).map(|(_, line)| *line)
+}
+
+/// Whether the recovery undoes the whole fault.
+fn covers(recovery: &FaultTarget, faulted: &FaultTarget) -> bool {
+    recovery.0 == faulted.0
+        && match (&recovery.1, &faulted.1) {
+            (None, _) => true,
+            (Some(_), None) => false,
+            (Some(one), Some(other)) => may_alias(one, other),
+        }
+}
+
+/// Whether the recovery undoes at least part of the fault.
+fn overlaps(recovery: &FaultTarget, faulted: &FaultTarget) -> bool {
+    recovery.0 == faulted.0 && faulted.1.is_none() || covers(recovery, faulted)
+}
+
+/// Whether two names can denote the same node, such as `n1` and `a.n1`.
+fn may_alias(one: &str, other: &str) -> bool {
+    let within = |short: &str, full: &str| {
+        full.strip_suffix(short).is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
+    };
+    within(one, other) || within(other, one)
+}
+
+/// The faults that a command injects or undoes. `offsets` accumulates clock skew per node.
+fn effects(
+    scenario: &Scenario,
+    command: &Command,
+    offsets: &mut BTreeMap<String, i64>,
+) -> Vec<Effect> {
+    let nodes = |names: &[String]| -> Vec<String> {
+        let each = names.iter().flat_map(|name| scenario.resolve_nodes(name));
+        each.map(String::from).collect()
+    };
+    let each = |kind: FaultKind, names: &[String], recovers: bool| -> Vec<Effect> {
+        nodes(names).into_iter().map(|name| ((kind, Some(name)), recovers)).collect()
+    };
+    match command {
+        Command::Crash(names) | Command::Wipe(names) | Command::Corrupt(names) => {
+            each(FaultKind::Power, names, false)
+        }
+        Command::Pause(names) => each(FaultKind::Pause, names, false),
+        Command::Resume(names) => each(FaultKind::Pause, names, true),
+        Command::Restart(names) => {
+            let mut all = each(FaultKind::Power, names, true);
+            all.extend(each(FaultKind::Pause, names, true));
+            all
+        }
+        Command::Partition { .. } => Vec::from([((FaultKind::Partition, None), false)]),
+        Command::Heal => Vec::from([((FaultKind::Partition, None), true)]),
+        Command::Link { from, to, bidirectional: both, change } => {
+            let side = |names: &[String]| {
+                let mut names = nodes(names);
+                names.sort();
+                names.join(" ")
+            };
+            let all_links = from.is_empty() && to.is_empty();
+            let of = (!all_links).then(|| format!("{}>{}>{both}", side(from), side(to)));
+            let (default, mut base) = (LinkProfile::default(), LinkProfile::default());
+            for command in initial_commands(scenario) {
+                if let Command::Link { from: f, to: t, bidirectional: b, change } = command
+                    && (f.is_empty() && t.is_empty() || (f, t, b) == (from, to, both))
+                {
+                    change.apply(&mut base);
+                }
+            }
+            let numbers = [
+                change.latency.map(|it| it == base.latency || it == default.latency),
+                change.bandwidth.map(|it| it == base.bandwidth || it == 0),
+                change.loss.map(|it| it == base.loss || it == 0),
+                change.duplicate.map(|it| it == base.duplicate || it == 0),
+                change.reorder.map(|it| it == base.reorder || it == 0),
+                change.slowdown.map(|it| it == base.slowdown || it == default.slowdown),
+            ];
+            setting_effects(FaultKind::Link, &[of], &numbers)
+        }
+        Command::Disk(names, change) => {
+            let (default, mut base) = (DiskProfile::default(), DiskProfile::default());
+            for command in initial_commands(scenario) {
+                if let Command::Disk(others, change) = command
+                    && (others.is_empty() || others == names)
+                {
+                    apply_disk_change(&mut base, change);
+                }
+            }
+            let settings = [
+                change.write.map(|it| it == base.write || it == default.write),
+                change.sync.map(|it| it == base.sync || it == default.sync),
+                change.depth.map(|it| it == base.depth || it == default.depth),
+                change.group_commit.map(|it| it == base.group_commit || it == default.group_commit),
+                change.bandwidth.map(|it| it == base.bandwidth || it == 0),
+                change.durability_lag.map(|it| it == base.durability_lag || it.is_none()),
+                change.size.map(|it| it == base.capacity || it.is_none()),
+                change.failure_rate.map(|it| it == base.failure_ppm || it == 0),
+            ];
+            let mut all =
+                setting_effects(FaultKind::Disk, &targets_or_all(nodes(names)), &settings);
+            // A failed write halts the process until it is restarted.
+            if settings[6] == Some(false) || settings[7] == Some(false) {
+                let stopped = targets_or_all(nodes(names)).into_iter();
+                all.extend(stopped.map(|name| ((FaultKind::Power, name), false)));
+            }
+            all
+        }
+        Command::Node(names, change) => {
+            let mut base = NodeCostChange {
+                message: Some(Duration::ZERO),
+                entry: Some(Duration::ZERO),
+                nic_rate: Some(0),
+                slowdown: Some(100),
+            };
+            for command in initial_commands(scenario) {
+                if let Command::Node(others, specified) = command
+                    && (others.is_empty() || others == names)
+                {
+                    base.message = specified.message.or(base.message);
+                    base.entry = specified.entry.or(base.entry);
+                    base.nic_rate = specified.nic_rate.or(base.nic_rate);
+                    base.slowdown = specified.slowdown.or(base.slowdown);
+                }
+            }
+            let costs = [
+                change.message.map(|it| base.message == Some(it) || it == Duration::ZERO),
+                change.entry.map(|it| base.entry == Some(it) || it == Duration::ZERO),
+                change.nic_rate.map(|it| base.nic_rate == Some(it) || it == 0),
+                change.slowdown.map(|it| base.slowdown == Some(it) || it == 100),
+            ];
+            setting_effects(FaultKind::NodeCost, &targets_or_all(nodes(names)), &costs)
+        }
+        Command::Skew(names, by) => {
+            let moved = nodes(names).into_iter().map(|name| {
+                let offset = offsets.entry(name.clone()).or_default();
+                *offset = offset.saturating_add(*by);
+                ((FaultKind::ClockSkew, Some(name)), *offset == 0)
+            });
+            moved.collect()
+        }
+        Command::Drift(names, drift) => each(FaultKind::ClockDrift, names, *drift == 0),
+        Command::Lab(TargetedCommand { cluster: of, keyword, command: lab_command, .. }) => {
+            let stand_for = |name: &str| -> Vec<String> {
+                let all = scenario.resolve_nodes(name).into_iter();
+                all.map(|name| name.rsplit_once('.').map_or(name, |(_, short)| short).into())
+                    .collect()
+            };
+            let is_target = |it: &&ClusterSpec| of.as_ref().is_none_or(|of| *of == it.name);
+            let clusters = scenario.clusters.iter().filter(is_target);
+            let restored: Vec<bool> = clusters
+                .filter_map(|it| {
+                    it.kind.restores_initial_state(lab_command, &it.common, &stand_for)
+                })
+                .collect();
+            match restored.is_empty() {
+                true => Vec::new(),
+                false => {
+                    Vec::from([((FaultKind::Lab(keyword), of.clone()), restored.contains(&true))])
+                }
+            }
+        }
+        Command::Leave(names) => each(FaultKind::Membership, names, false),
+        Command::Join(names, _) | Command::AddLearner(names) => {
+            each(FaultKind::Membership, names, true)
+        }
+        Command::Tear(_)
+        | Command::Intercept { .. }
+        | Command::Mutate { .. }
+        | Command::Weight(..)
+        | Command::Split(..)
+        | Command::Merge(..)
+        | Command::Move(..)
+        | Command::Explain(..)
+        | Command::Get(..)
+        | Command::Put(..)
+        | Command::Delete(..)
+        | Command::Batch(..)
+        | Command::Traffic(_)
+        | Command::StopTraffic(_)
+        | Command::Nemesis(_)
+        | Command::Say(_)
+        | Command::Stop => Vec::new(),
+    }
+}
+
+/// One effect per target and specified setting. `Some(true)` means the setting returns to its
+/// baseline.
+fn setting_effects(
+    kind: fn(usize) -> FaultKind,
+    of: &[Option<String>],
+    settings: &[Option<bool>],
+) -> Vec<Effect> {
+    let specified =
+        settings.iter().enumerate().filter_map(|(at, recovers)| Some((at, (*recovers)?)));
+    specified
+        .flat_map(|(at, recovers)| of.iter().map(move |of| ((kind(at), of.clone()), recovers)))
+        .collect()
+}
+
+/// An empty list becomes the wildcard target `None`.
+fn targets_or_all(names: Vec<String>) -> Vec<Option<String>> {
+    match names.is_empty() {
+        true => Vec::from([None]),
+        false => names.into_iter().map(Some).collect(),
+    }
+}
+
+fn initial_commands(scenario: &Scenario) -> impl Iterator<Item = &Command> {
+    let all = scenario.statements.iter().filter(|statement| statement.when == When::Start);
+    all.map(|statement| &statement.command)
+}

@@ -1,0 +1,214 @@
+//! Incremental startup of a run: preloads disks, starts nodes and records the loaded keys in the
+//! metrics. A million replicated keys take seconds, so the UI must be able to render in between.
+
+use super::build::{EventBuffer, execute_initial_statements};
+use super::key_source::{LoadCursor, loads_of};
+use super::run::Run;
+use super::script::Script;
+use crate::lab::{ScriptEvent, TraceEvent};
+use crate::scenario::{ClusterSpec, LoadSource, Scenario};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+use shardlab_storage::{Batch, Item, Value};
+
+/// Key limit per load for simulated clusters. Placement analyses allow more.
+const MAX_SIMULATED_KEYS: usize = 1_000_000;
+/// Items per preloaded batch.
+const BATCH_SIZE: usize = 50_000;
+/// Work units to create, store or count one item.
+const COST_PER_ITEM: u64 = 64;
+/// Interactive sessions start incrementally above this much work.
+const MAX_BLOCKING_WORK: u64 = 10_000_000;
+
+/// Interactive sessions also start incrementally above this cluster size.
+const MAX_BLOCKING_NODES: u32 = 150;
+
+#[derive(Clone, Debug, Default)]
+pub struct Startup {
+    stage: Stage,
+    /// Preloaded batches, in the order in which they are traced.
+    loaded: Vec<(NodeId, Rc<Batch>)>,
+    work_done: u64,
+}
+
+#[derive(Clone, Debug)]
+enum Stage {
+    /// Assigning the keys of this cluster to its nodes.
+    Assign(usize, LoadCursor, BTreeMap<NodeId, Vec<Item>>),
+    /// Writing batches to disk, from this index on.
+    Preload(usize),
+    /// Observing the startup events: next event index and cascade count.
+    Observe(usize, u32),
+}
+
+impl Default for Stage {
+    fn default() -> Self {
+        Self::Assign(0, LoadCursor::default(), BTreeMap::new())
+    }
+}
+
+/// Estimated work units to preload and count all keys.
+#[must_use]
+pub fn estimated_work(scenario: &Scenario) -> u64 {
+    let preloaded = scenario.clusters.iter().filter(|cluster| preloads_keys(cluster));
+    preloaded
+        .map(|cluster| {
+            let loads = loads_of(scenario, &cluster.name).into_iter();
+            let keys: u64 = loads
+                .map(|load| match &load.source {
+                    LoadSource::List(keys) => keys.len() as u64,
+                    LoadSource::Pattern(_) | LoadSource::File { .. } => u64::from(load.count),
+                })
+                .sum();
+            keys * (lookup_cost(cluster)
+                + 3 * COST_PER_ITEM
+                    * u64::from(cluster.kind.capabilities().preloaded_replicas(&cluster.common)))
+        })
+        .fold(0, u64::saturating_add)
+}
+
+fn preloads_keys(cluster: &ClusterSpec) -> bool {
+    cluster.kind.capabilities().preloaded_replicas(&cluster.common) > 0
+}
+
+/// Work units to find one key's replicas.
+fn lookup_cost(cluster: &ClusterSpec) -> u64 {
+    cluster.kind.capabilities().placement_cost(&cluster.common).map_or(0, |work| work.lookup)
+}
+
+/// Whether startup should be incremental.
+#[must_use]
+pub fn is_expensive(scenario: &Scenario) -> bool {
+    estimated_work(scenario) > MAX_BLOCKING_WORK
+        || scenario
+            .clusters
+            .iter()
+            .any(|it| preloads_keys(it) && it.common.nodes > MAX_BLOCKING_NODES)
+}
+
+impl Startup {
+    #[must_use]
+    pub fn work_done(&self) -> u64 {
+        self.work_done
+    }
+
+    /// Spends about `work` units. Returns true once the run has started; until then the caller must
+    /// not modify `out`.
+    pub(super) fn step(
+        &mut self,
+        run: &mut Run,
+        script: &Script,
+        work: &mut u64,
+        out: EventBuffer<'_>,
+    ) -> bool {
+        while *work > 0 {
+            let before = *work;
+            match &mut self.stage {
+                Stage::Assign(cluster, cursor, items) => {
+                    let Some(spec) = script.scenario.clusters.get(*cluster) else {
+                        self.stage = Stage::Preload(0);
+                        continue;
+                    };
+                    let assigned = !preloads_keys(spec)
+                        || assign_keys(run, script, *cluster, cursor, items, work);
+                    if assigned {
+                        let items = core::mem::take(items);
+                        (*cluster, *cursor) = (*cluster + 1, LoadCursor::default());
+                        self.loaded.extend(batches(items));
+                    }
+                }
+                Stage::Preload(next) => match self.loaded.get(*next) {
+                    Some((node, batch)) => {
+                        let cluster_index = run.nodes.get(*node).map_or(0, |actor| actor.cluster);
+                        if let Some(spec) = script.scenario.cluster(cluster_index) {
+                            run.world.preload(*node, |durable| spec.kind.preload(durable, batch));
+                        }
+                        *work = work.saturating_sub(COST_PER_ITEM * batch.items.len() as u64 + 1);
+                        *next += 1;
+                    }
+                    None => {
+                        self.start_nodes(run, script, out);
+                        self.stage = Stage::Observe(0, 0);
+                    }
+                },
+                Stage::Observe(at, cascade) => {
+                    let Some(event) = out.get(*at) else { return true };
+                    let items = match &event.kind {
+                        shardlab_sim::SimEventKind::Traced(TraceEvent::Script(
+                            ScriptEvent::Loaded(batch),
+                        )) => batch.items.len() as u64,
+                        _ => 0,
+                    };
+                    run.observe_event(script, out, at, cascade);
+                    *work = work.saturating_sub(COST_PER_ITEM * (items + 1));
+                }
+            }
+            self.work_done += before - *work;
+        }
+        false
+    }
+
+    /// Starts all nodes, traces the preloaded batches and executes the untimed statements.
+    fn start_nodes(&self, run: &mut Run, script: &Script, out: EventBuffer<'_>) {
+        let mut preloaded = Vec::new();
+        for node in (0..run.world.len() as u32).map(NodeId) {
+            if let Some(items) = run.world.config(node).and_then(|config| config.preloaded()) {
+                preloaded.push((node, Rc::new(Batch::new(NodeId::WORLD, items))));
+            }
+        }
+        for node in 0..run.world.len() {
+            run.world.start(NodeId(node as u32), out);
+        }
+        for (node, batch) in preloaded.iter().chain(&self.loaded) {
+            run.world.record(*node, TraceEvent::Script(ScriptEvent::Loaded(batch.clone())), out);
+        }
+        execute_initial_statements(run, script, out);
+    }
+}
+
+/// Assigns keys to their replicas until `work` runs out. Returns true when all are assigned.
+fn assign_keys(
+    run: &Run,
+    script: &Script,
+    cluster: usize,
+    cursor: &mut LoadCursor,
+    items: &mut BTreeMap<NodeId, Vec<Item>>,
+    work: &mut u64,
+) -> bool {
+    let scenario = &script.scenario;
+    let spec = &scenario.clusters[cluster];
+    let loads = loads_of(scenario, &spec.name);
+    let lookup = lookup_cost(spec);
+    let Some(state) = run.clusters.get(cluster) else { return true };
+    while *work > 0 {
+        let Some((load, number, key)) = cursor.next(&loads, &script.files) else { return true };
+        if number >= MAX_SIMULATED_KEYS {
+            cursor.skip_load();
+            continue;
+        }
+        let value = Value::Filler { stamp: number as u32, bytes: loads[load].value_bytes };
+        let item = Item::preloaded(&String::from_utf8_lossy(key), value);
+        let owners = state.initial_replicas(&item.key);
+        for node in owners.as_slice() {
+            items.entry(*node).or_default().push(item.clone());
+        }
+        *work = work.saturating_sub(lookup + COST_PER_ITEM * owners.len() as u64);
+    }
+    false
+}
+
+/// Splits each node's items into batches of at most `BATCH_SIZE`.
+fn batches(items: BTreeMap<NodeId, Vec<Item>>) -> Vec<(NodeId, Rc<Batch>)> {
+    let mut batches = Vec::new();
+    for (node, mut items) in items {
+        while !items.is_empty() {
+            let rest = items.split_off(items.len().min(BATCH_SIZE));
+            let part = core::mem::replace(&mut items, rest);
+            batches.push((node, Rc::new(Batch::new(NodeId::WORLD, part))));
+        }
+    }
+    batches
+}

@@ -1,0 +1,102 @@
+//! Parameter sweeps: runs variants of a scenario that differ in one value.
+
+use super::edit::with_seed;
+use super::key_source::Files;
+use super::{MetricView, Session};
+use crate::lab::Registry;
+use crate::scenario::vary::variants;
+use alloc::rc::Rc;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use shardlab_base::text::quantity::quantity;
+
+/// Runs each variant to completion, incrementally.
+#[derive(Clone, Debug)]
+pub struct ParameterSweep {
+    labs: Registry,
+    scenarios: Vec<(String, String)>,
+    next: usize,
+    running: Option<Session>,
+    files: Rc<Files>,
+}
+
+/// The result of one variant.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SweepPoint {
+    /// The parameter value as written.
+    pub value: String,
+    /// The value in its base unit (microseconds for durations), if numeric.
+    pub amount: Option<f64>,
+    /// The variant's source.
+    pub text: String,
+    pub metrics: Vec<MetricView>,
+    /// A message, if the run was truncated.
+    pub truncation: Option<String>,
+}
+
+impl ParameterSweep {
+    /// Sweeps the scenario's `vary` parameter. Empty if there is none.
+    #[must_use]
+    pub fn new(labs: Registry, text: &str) -> Self {
+        Self { labs, scenarios: variants(labs, text), next: 0, running: None, files: Rc::default() }
+    }
+
+    /// Sweeps the seeds `1..=count`.
+    #[must_use]
+    pub fn seeds(labs: Registry, text: &str, count: u64) -> Self {
+        let seeded = |seed: u64| (seed.to_string(), with_seed(text, seed));
+        Self {
+            labs,
+            scenarios: (1..=count).map(seeded).collect(),
+            next: 0,
+            running: None,
+            files: Rc::default(),
+        }
+    }
+
+    #[must_use]
+    pub fn with_files(self, files: Rc<Files>) -> Self {
+        Self { files, ..self }
+    }
+
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.scenarios.len()
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.scenarios.is_empty()
+    }
+
+    #[must_use]
+    pub fn is_done(&self) -> bool {
+        self.next == self.scenarios.len()
+    }
+
+    /// Simulates about `max_events` more events. Returns a point whenever a variant completes.
+    pub fn step(&mut self, max_events: u32) -> Option<SweepPoint> {
+        let (value, text) = self.scenarios.get(self.next)?;
+        let session = self.running.get_or_insert_with(|| {
+            Session::open_incremental_with(self.labs, text, self.files.clone())
+        });
+        if !session.compute_without_checkpoints(max_events) {
+            return None;
+        }
+        let amount = quantity(value).map(|quantity| {
+            let scale =
+                if quantity.unit == shardlab_base::text::quantity::Unit::Time { 1.0 } else { 1e6 };
+            quantity.millionths as f64 / scale
+        });
+        let point = SweepPoint {
+            value: value.clone(),
+            amount,
+            text: text.clone(),
+            metrics: session.final_metrics(),
+            truncation: session.truncated().map(|truncation| truncation.message()),
+        };
+        self.running = None;
+        self.next += 1;
+        Some(point)
+    }
+}

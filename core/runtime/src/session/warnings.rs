@@ -1,0 +1,439 @@
+//! Warnings about a finished run: statements without effect, and commands that were rejected or
+//! never completed.
+//!
+//! Statically detectable cases are reported by `scenario::no_effect`. These depend on run state,
+//! such as whether a message was in flight or a leader existed.
+
+use super::Session;
+use super::metric_source::DisplayUnit;
+use super::name::resolve_prefix;
+use crate::lab::CommandGoal;
+use crate::scenario::check::{leader_of, referenced_names};
+use crate::scenario::replica_groups::misuse_warning;
+use crate::scenario::{Assertion, Command, Diagnostic, Expected, Statement, When};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_sim::MessageFault;
+
+const MAX_WARNINGS: usize = 100;
+
+/// An administrative command to one cluster. `goal` is `None` if its target node does not exist.
+struct IssuedCommand<'s> {
+    statement: &'s Statement,
+    cluster: usize,
+    goal: Option<CommandGoal>,
+}
+
+impl Session {
+    /// Empty until the run has ended.
+    #[must_use]
+    pub fn runtime_warnings(&self) -> Vec<Diagnostic> {
+        let mut warnings = Vec::new();
+        if self.is_complete() {
+            self.warn_no_ops(&mut warnings);
+            self.warn_rejected(&mut warnings);
+            self.warn_incomplete(&mut warnings);
+            self.warn_unit_mismatches(&mut warnings);
+        }
+        warnings
+    }
+
+    /// One-based line on which a source span starts.
+    fn line_of(&self, (start, _): (u32, u32)) -> u32 {
+        let before = self.text.bytes().take(start as usize);
+        before.filter(|byte| *byte == b'\n').count() as u32 + 1
+    }
+
+    /// Warns when percentages and plain numbers are confused: `failed < 100%` means fewer than one
+    /// operation.
+    fn warn_unit_mismatches(&self, warnings: &mut Vec<Diagnostic>) {
+        let source = self.metric_source(self.timeline.frontier());
+        for expectation in &self.script.scenario.expectations {
+            let Assertion::Metric { metric, expected, .. } = &expectation.assertion else {
+                continue;
+            };
+            let mut parts = expectation.text.split([' ', '.']).rev();
+            let is_share = |word: &str| word.ends_with('%') || word.ends_with("ppm");
+            let bound = match expected {
+                Expected::Metric(_) => continue,
+                Expected::Number(bound) | Expected::Range(_, bound) => *bound,
+            };
+            let number = source.evaluate(metric);
+            if !parts.any(is_share) {
+                // A share of 200% or more is almost certainly a missing `%`.
+                if number.is_some_and(|it| it.unit == DisplayUnit::Share) && bound >= 2_000_000 {
+                    let (word, bound) = (&metric.keyword, bound / 1_000_000);
+                    let message =
+                        format!("{word} is a share: {bound} means {bound}00%. Write {bound}%.");
+                    push_warning(
+                        warnings,
+                        (expectation.span, self.line_of(expectation.span)),
+                        message,
+                    );
+                }
+                continue;
+            }
+            let what = match number.map(|number| number.unit) {
+                Some(DisplayUnit::Count) => "a count",
+                Some(DisplayUnit::Bytes) => "a number of bytes",
+                Some(DisplayUnit::Rate) => "a rate",
+                Some(DisplayUnit::Share | DisplayUnit::Ratio | DisplayUnit::Time) | None => {
+                    continue;
+                }
+            };
+            let word = &metric.keyword;
+            let message = format!(
+                "{word} is {what} and no share: 100% means 1 here. Write a number without %."
+            );
+            push_warning(warnings, (expectation.span, self.line_of(expectation.span)), message);
+        }
+    }
+
+    /// Warns about statements that never had an effect. Nemesis faults are grouped by kind.
+    fn warn_no_ops(&self, warnings: &mut Vec<Diagnostic>) {
+        let statements = &self.script.scenario.statements;
+        let nemeses = self.nemesis_lines();
+        let tally = self.timeline.frontier().execution_counts(&self.script);
+        // (line, keyword, executions, no-ops, representative statement)
+        let mut kinds: Vec<(u32, &'static str, u32, u32, &Statement)> = Vec::new();
+        for (statement, (executions, no_ops)) in statements.iter().zip(tally) {
+            let from_nemesis = nemeses.contains(&statement.line);
+            let Some(word) = no_op_keyword(&statement.command, from_nemesis) else { continue };
+            let same = kinds
+                .iter_mut()
+                .find(|(line, other, ..)| (*line, *other) == (statement.line, word));
+            match same {
+                Some((_, _, all, total_no_ops, _)) => {
+                    (*all, *total_no_ops) = (*all + executions, *total_no_ops + no_ops)
+                }
+                None => kinds.push((statement.line, word, executions, no_ops, statement)),
+            }
+        }
+        for (line, word, executions, no_ops, statement) in kinds {
+            let already_reported = misuse_warning(&self.script.scenario, statement).is_some();
+            if executions == 0 || no_ops < executions || already_reported {
+                continue;
+            }
+            let from_nemesis = nemeses.contains(&line);
+            let reason = no_op_reason(&statement.command, from_nemesis);
+            let message = match from_nemesis {
+                true => format!("\"{word}\" changed nothing in this run: {reason}."),
+                false => format!("This changed nothing: {reason}."),
+            };
+            warn(warnings, statement, message);
+        }
+    }
+
+    fn nemesis_lines(&self) -> Vec<u32> {
+        let all = self.script.scenario.statements.iter();
+        all.filter(|it| matches!(it.command, Command::Nemesis(_))).map(|it| it.line).collect()
+    }
+
+    /// A rejection carries no source line. Attributes it to the command of the last second whose
+    /// names it quotes, or else to the latest command.
+    fn warn_rejected(&self, warnings: &mut Vec<Diagnostic>) {
+        let rejections = self.timeline.rejections();
+        if rejections.is_empty() {
+            return;
+        }
+        // Rejections of nemesis commands are expected and not the author's error.
+        let generated_lines = self.nemesis_lines();
+        let is_explicit =
+            |issued: &&IssuedCommand<'_>| !generated_lines.contains(&issued.statement.line);
+        let commands = self.issued_commands();
+        for rejection in rejections {
+            let event = rejection.seq.and_then(|seq| self.timeline.trace().get(seq));
+            let node = event.and_then(|event| self.timeline.frontier().nodes.get(event.node));
+            let is_candidate = |issued: &&IssuedCommand<'_>| {
+                node.is_none_or(|node| node.cluster == issued.cluster)
+                    && self.last_executed_at(issued.statement, rejection.at).is_some()
+            };
+            let quoted = rejection.text.split('"').nth(1).unwrap_or_default();
+            let last = commands.iter().filter(is_candidate).max_by_key(
+                |IssuedCommand { statement, .. }| {
+                    let at = self.last_executed_at(statement, rejection.at);
+                    let is_fresh =
+                        at.is_some_and(|at| rejection.at.since(at) < Duration::seconds(1));
+                    let source =
+                        self.text.get(statement.span.0 as usize..statement.span.1 as usize);
+                    let words = source.filter(|_| is_fresh).unwrap_or_default().split_whitespace();
+                    let names = words.filter(|word| word.ends_with(|it: char| it.is_ascii_digit()));
+                    (names.filter(|word| quoted.split(' ').any(|it| it == *word)).count(), at)
+                },
+            );
+            // Drop the node name, since several nodes may reject the same command.
+            let reason = rejection.text.split_once(' ').map_or("", |(_, reason)| reason);
+            let already_reported = |line: u32| {
+                warnings
+                    .iter()
+                    .any(|it| it.line == line && !reason.is_empty() && it.message.contains(reason))
+            };
+            if let Some(issued) = last.filter(is_explicit)
+                && !already_reported(issued.statement.line)
+            {
+                warn(warnings, issued.statement, format!("It was refused: {}.", rejection.text));
+            }
+        }
+    }
+
+    /// Warns about commands still pending at the end of the run.
+    fn warn_incomplete(&self, warnings: &mut Vec<Diagnostic>) {
+        let run = self.timeline.frontier();
+        let commands = self.issued_commands();
+        let reported_lines: Vec<u32> = warnings.iter().map(|warning| warning.line).collect();
+        for (at, issued) in commands.iter().enumerate() {
+            let Some(issued_at) = self.last_executed_at(issued.statement, run.now()) else {
+                continue;
+            };
+            let Some(goal) = &issued.goal else { continue };
+            let subject = membership_node(goal);
+            // Skip commands that were superseded, rejected or never received.
+            let ended = reported_lines.contains(&issued.statement.line);
+            let superseded = commands.iter().enumerate().any(|(other, later)| {
+                let time = self.last_executed_at(later.statement, run.now());
+                time.is_some_and(|time| (time, other) > (issued_at, at))
+                    && later.cluster == issued.cluster
+                    && later.goal.as_ref().is_some_and(|later| supersedes(later, goal))
+            });
+            if superseded || ended {
+                continue;
+            }
+            let built = run.clusters.get(issued.cluster);
+            let reason = built
+                .and_then(|it| it.pending_reason(&run.world, &run.nodes, issued.cluster, goal));
+            if let Some(reason) = reason {
+                let prefix = subject.map(|node| format!("{}: ", run.nodes.name(node)));
+                let prefix = prefix.unwrap_or_default();
+                warn(
+                    warnings,
+                    issued.statement,
+                    format!("It has not come about by the end of the run: {prefix}{reason}."),
+                );
+            }
+        }
+    }
+
+    /// The commands whose completion is observable, in source order.
+    fn issued_commands(&self) -> Vec<IssuedCommand<'_>> {
+        let (scenario, run) = (&self.script.scenario, self.timeline.frontier());
+        let mut commands = Vec::new();
+        for statement in &scenario.statements {
+            let mut add = |cluster, goal| commands.push(IssuedCommand { statement, cluster, goal });
+            let mut each = |names: &[String], goal: &dyn Fn(NodeId) -> CommandGoal| {
+                let names = names.iter().flat_map(|name| scenario.resolve_nodes(name));
+                for name in names {
+                    let (clusters, short) = resolve_prefix(scenario, name);
+                    for cluster in clusters {
+                        add(cluster, run.nodes.find(cluster, short).map(goal));
+                    }
+                }
+            };
+            match &statement.command {
+                Command::Join(names, _) | Command::AddLearner(names) => {
+                    each(names, &CommandGoal::Join)
+                }
+                Command::Leave(names) => each(names, &CommandGoal::Leave),
+                Command::Weight(names, weight) => {
+                    each(names, &|node| CommandGoal::Weight(node, *weight));
+                }
+                Command::Split(of, key) => {
+                    for cluster in super::execute::select_clusters(scenario, of.as_deref()) {
+                        add(cluster, Some(CommandGoal::Split(key.as_str().into())));
+                    }
+                }
+                Command::Merge(of, key) => {
+                    for cluster in super::execute::select_clusters(scenario, of.as_deref()) {
+                        add(cluster, Some(CommandGoal::Merge(key.as_str().into())));
+                    }
+                }
+                Command::Move(of, key, to) => {
+                    for cluster in super::execute::select_clusters(scenario, of.as_deref()) {
+                        let is_there = |node: &NodeId| {
+                            run.nodes.get(*node).is_some_and(|it| it.cluster == cluster)
+                        };
+                        let nodes: Vec<NodeId> =
+                            run.nodes.resolve(to).into_iter().filter(is_there).collect();
+                        if nodes.is_empty() {
+                            add(cluster, None);
+                        }
+                        for node in nodes {
+                            add(cluster, Some(CommandGoal::Move(key.as_str().into(), node)));
+                        }
+                    }
+                }
+                Command::Lab(it) => {
+                    for cluster in super::execute::select_clusters(scenario, it.cluster.as_deref())
+                    {
+                        add(cluster, Some(CommandGoal::Lab(it.command.clone())));
+                    }
+                }
+                _ => {}
+            }
+        }
+        commands
+    }
+
+    /// The statement's last execution time up to `upto`. Fired triggers report zero, because their
+    /// time is not recorded.
+    fn last_executed_at(&self, statement: &Statement, upto: Time) -> Option<Time> {
+        match &statement.when {
+            When::Start => Some(Time::ZERO),
+            When::At(at) => (*at <= upto).then_some(*at),
+            When::Every { every, from, until } => {
+                let last = until.unwrap_or(upto).min(upto);
+                let since = last.0.checked_sub(from.0)?;
+                Some(Time(last.0 - since % every.0.max(1)))
+            }
+            When::On { .. } => {
+                let statements = &self.script.scenario.statements;
+                let number = statements.iter().position(|other| core::ptr::eq(other, statement))?;
+                let fired = self.timeline.frontier().has_fired(&self.script, number as u32);
+                fired.then_some(Time::ZERO)
+            }
+        }
+    }
+}
+
+/// The node that is to join or leave, if any.
+fn membership_node(goal: &CommandGoal) -> Option<NodeId> {
+    match goal {
+        CommandGoal::Join(node) | CommandGoal::Leave(node) => Some(*node),
+        CommandGoal::Weight(..)
+        | CommandGoal::Split(_)
+        | CommandGoal::Merge(_)
+        | CommandGoal::Move(..)
+        | CommandGoal::Lab(_) => None,
+    }
+}
+
+/// Whether `later` makes `earlier` obsolete.
+fn supersedes(later: &CommandGoal, earlier: &CommandGoal) -> bool {
+    match (later, earlier) {
+        (CommandGoal::Weight(later, _), CommandGoal::Weight(earlier, _)) => later == earlier,
+        // Only the latest change to a range is checked.
+        (
+            CommandGoal::Split(later) | CommandGoal::Merge(later) | CommandGoal::Move(later, _),
+            CommandGoal::Split(earlier)
+            | CommandGoal::Merge(earlier)
+            | CommandGoal::Move(earlier, _),
+        ) => later == earlier,
+        // A cluster tracks one lab-specific command at a time.
+        (CommandGoal::Lab(_), CommandGoal::Lab(_)) => true,
+        _ => {
+            membership_node(earlier).is_some() && membership_node(later) == membership_node(earlier)
+        }
+    }
+}
+
+/// Adds a warning on `statement`, unless it is a duplicate.
+fn warn(warnings: &mut Vec<Diagnostic>, statement: &Statement, message: String) {
+    push_warning(warnings, (statement.span, statement.line), message);
+}
+
+fn push_warning(
+    warnings: &mut Vec<Diagnostic>,
+    ((start, end), line): ((u32, u32), u32),
+    message: String,
+) {
+    let warning = Diagnostic { line, start, end, message, suggestion: None, is_warning: true };
+    if warnings.len() < MAX_WARNINGS && !warnings.contains(&warning) {
+        warnings.push(warning);
+    }
+}
+
+/// The statement or nemesis keyword under which to report a no-op; `None` for commands never
+/// reported.
+fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> {
+    Some(match command {
+        Command::Intercept { .. } if from_nemesis => "double",
+        Command::Intercept { action, .. } => match action {
+            MessageFault::Drop => "drop",
+            MessageFault::Delay(_) => "delay",
+            MessageFault::Duplicate => "duplicate",
+        },
+        Command::Mutate { .. } => "edit",
+        Command::Crash(_) => "crash",
+        Command::Pause(_) => "pause",
+        Command::Resume(_) => "resume",
+        Command::Corrupt(_) => "corrupt",
+        Command::Join(..) | Command::AddLearner(_) => "join",
+        Command::Leave(_) => "leave",
+        Command::Split(..) => "split",
+        Command::Merge(..) => "merge",
+        Command::Move(..) => "move",
+        Command::StopTraffic(_) => "quiet",
+        Command::Lab(it) => it.keyword,
+        Command::Heal if !from_nemesis => "heal",
+        // These are checked statically or always emit an event.
+        Command::Restart(_)
+        | Command::Wipe(_)
+        | Command::Tear(_)
+        | Command::Skew(..)
+        | Command::Drift(..)
+        | Command::Disk(..)
+        | Command::Node(..)
+        | Command::Partition { .. }
+        | Command::Heal
+        | Command::Link { .. }
+        | Command::Weight(..)
+        | Command::Explain(..)
+        | Command::Get(..)
+        | Command::Put(..)
+        | Command::Delete(..)
+        | Command::Batch(..)
+        | Command::Traffic(_)
+        | Command::Nemesis(_)
+        | Command::Say(_)
+        | Command::Stop => return None,
+    })
+}
+
+fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
+    let targets_message = matches!(command, Command::Intercept { .. } | Command::Mutate { .. });
+    if !targets_message && referenced_names(command).any(|name| leader_of(name).is_some()) {
+        return String::from("nobody led when it came");
+    }
+    String::from(match command {
+        Command::Intercept { .. } if from_nemesis => {
+            "it met no message on any of the links that it drew, whenever it came"
+        }
+        Command::Intercept { from, to, number, .. } => return no_message_reason(from, to, *number),
+        Command::Mutate { from, to, number, .. } => {
+            return format!("{}, or it says no such thing", no_message_reason(from, to, *number));
+        }
+        Command::Crash(_) => "the node was off already, or had not joined yet",
+        Command::Pause(_) => "who was to stand still did not run",
+        Command::Resume(_) => "who was to go on did not stand still",
+        Command::Corrupt(_) => "there was nothing on the disk to damage",
+        Command::Heal => "the network was whole already",
+        Command::Lab(it) => match &it.command.referenced_nodes().0[..] {
+            [] => "who was told to was off, or understands no such order",
+            names => {
+                let names = names.join(" ");
+                return format!(
+                    "nobody who could do it ran, or not all of these were there when it came: {names}"
+                );
+            }
+        },
+        Command::Leave(_) => "who was to leave was not there yet, or nobody can leave",
+        Command::Split(..) | Command::Merge(..) => "who keeps the table was off",
+        Command::Move(_, _, to) => {
+            return format!("{to} was not there yet, or who keeps the table was off");
+        }
+        Command::Join(..) | Command::AddLearner(_) => {
+            "who was to join has been here before, or nobody can join"
+        }
+        _ => "there was nothing to change when it came",
+    })
+}
+
+fn no_message_reason(from: &str, to: &str, number: u32) -> String {
+    match number {
+        0 | 1 => format!("it met no message, as none was on its way from {from} to {to}"),
+        _ => format!(
+            "it met no message, as fewer than {number} were on their way from {from} to {to}"
+        ),
+    }
+}

@@ -1,0 +1,237 @@
+//! CPU model: a single-server FIFO queue for each node that has a processing cost.
+//!
+//! A node's slowdown scales its CPU and disk times, but not its links.
+
+use super::slot::Pending;
+use super::{PowerState, World};
+use crate::trace::{Event, Fault, LossReason, SimEventKind, Unhashed};
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use shardlab_base::machine::{Input, Machine};
+use shardlab_base::{Duration, NodeId, Time};
+
+/// Overrides for a node's costs; `None` keeps the current value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct NodeCostChange {
+    /// Service time per message.
+    pub message: Option<Duration>,
+    /// Additional service time per entry in a message.
+    pub entry: Option<Duration>,
+    /// Total egress in bytes per second; 0 is unlimited.
+    pub nic_rate: Option<u64>,
+    /// CPU and disk time multiplier in percent.
+    pub slowdown: Option<u32>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CpuLoad {
+    /// Queue length, including the message in service.
+    pub queue: u32,
+    pub peak_queue_len: u32,
+    /// Cumulative over the run.
+    pub busy_time: Duration,
+    /// Service time per message.
+    pub message: Duration,
+}
+
+#[derive(Clone, Debug)]
+struct QueuedMessage<M: Machine> {
+    from: NodeId,
+    sent: u32,
+    message: M::Message,
+}
+
+/// The message at the front of the queue is in service.
+#[derive(Clone, Debug)]
+pub(super) struct CpuQueue<M: Machine> {
+    message: Duration,
+    entry: Duration,
+    queue: VecDeque<QueuedMessage<M>>,
+    /// Start and end of the current service interval.
+    in_service: Option<(Time, Time)>,
+    /// Service time left when the node was paused.
+    remaining: Duration,
+    /// Invalidates the completion event of an interrupted interval.
+    generation: u32,
+    busy_time: Duration,
+    peak_queue_len: u32,
+    /// The last processed message and its service time.
+    last: Option<(M::Message, Duration)>,
+    /// `busy_time` when the front message entered service.
+    busy_at_start: Duration,
+}
+
+impl<M: Machine> CpuQueue<M> {
+    fn new() -> Self {
+        Self {
+            message: Duration::ZERO,
+            entry: Duration::ZERO,
+            queue: VecDeque::new(),
+            in_service: None,
+            remaining: Duration::ZERO,
+            generation: 0,
+            busy_time: Duration::ZERO,
+            peak_queue_len: 0,
+            last: None,
+            busy_at_start: Duration::ZERO,
+        }
+    }
+
+    fn cost(&self, message: &M::Message) -> Duration {
+        let entries = u128::from(M::message_entries(message));
+        let total = u128::from(self.message.0) + u128::from(self.entry.0) * entries;
+        Duration(total.min(1 << 60) as u64)
+    }
+
+    /// Ends the current service interval.
+    fn stop(&mut self, now: Time) {
+        if let Some((since, until)) = self.in_service.take() {
+            self.busy_time = self.busy_time + now.since(since);
+            self.remaining = until.since(now);
+            self.generation = self.generation.wrapping_add(1);
+        }
+    }
+}
+
+impl<M: Machine> World<M> {
+    /// `None` if the node has no CPU cost.
+    #[must_use]
+    pub fn load(&self, node: NodeId) -> Option<CpuLoad> {
+        let cpu = self.nodes.get(node.index())?.cpu.as_deref()?;
+        let queue = cpu.queue.len() as u32;
+        let elapsed = cpu.in_service.map_or(Duration::ZERO, |(since, _)| self.now.since(since));
+        Some(CpuLoad {
+            queue,
+            peak_queue_len: cpu.peak_queue_len,
+            busy_time: cpu.busy_time + elapsed,
+            message: cpu.message,
+        })
+    }
+
+    /// The last processed message and its service time.
+    #[must_use]
+    pub fn last_processed(&self, node: NodeId) -> Option<(&M::Message, Duration)> {
+        let (message, took) = self.nodes.get(node.index())?.cpu.as_deref()?.last.as_ref()?;
+        Some((message, *took))
+    }
+
+    /// CPU and disk time multiplier in percent.
+    #[must_use]
+    pub fn slowdown(&self, node: NodeId) -> u32 {
+        self.nodes.get(node.index()).map_or(100, |slot| slot.slowdown)
+    }
+
+    /// Changes a node's costs from its next message on.
+    pub fn set_work(&mut self, node: NodeId, change: NodeCostChange, out: &mut Vec<Event<M>>) {
+        if node.index() < self.nodes.len() {
+            let was = self.severity(node);
+            self.preset_work(node, change);
+            self.record_fault(
+                node,
+                Fault::NodeCost { before: was, after: self.severity(node) },
+                out,
+            );
+        }
+    }
+
+    /// Score for a one-entry message. The constant makes a slowdown visible even without a CPU
+    /// cost.
+    fn severity(&self, node: NodeId) -> Unhashed {
+        let slot = &self.nodes[node.index()];
+        let cost = slot.cpu.as_deref().map_or(Duration::ZERO, |cpu| cpu.message + cpu.entry);
+        Unhashed::severity(
+            (cost + Duration(100)).scaled(slot.slowdown).0,
+            self.network.nic_rate(node),
+            0,
+        )
+    }
+
+    /// Like `set_work`, but records no event; for initial configuration.
+    pub fn preset_work(&mut self, node: NodeId, change: NodeCostChange) {
+        if let Some(rate) = change.nic_rate {
+            self.network.set_nic_rate(node, rate);
+        }
+        let slot = &mut self.nodes[node.index()];
+        slot.slowdown = change.slowdown.unwrap_or(slot.slowdown);
+        if change.message.is_some() || change.entry.is_some() {
+            let cpu = slot.cpu.get_or_insert_with(|| Box::new(CpuQueue::new()));
+            cpu.message = change.message.unwrap_or(cpu.message);
+            cpu.entry = change.entry.unwrap_or(cpu.entry);
+        }
+    }
+
+    pub(super) fn enqueue_message(
+        &mut self,
+        to: NodeId,
+        from: NodeId,
+        sent: u32,
+        message: M::Message,
+    ) {
+        let Some(cpu) = &mut self.nodes[to.index()].cpu else { return };
+        cpu.queue.push_back(QueuedMessage { from, sent, message });
+        cpu.peak_queue_len = cpu.peak_queue_len.max(cpu.queue.len() as u32);
+        if cpu.in_service.is_none() {
+            self.start_processing(to, None);
+        }
+    }
+
+    /// Starts serving the front message, or resumes it if `remaining` is given.
+    fn start_processing(&mut self, node: NodeId, remaining: Option<Duration>) {
+        let slot = &mut self.nodes[node.index()];
+        let Some(cpu) = &mut slot.cpu else { return };
+        let Some(first) = cpu.queue.front() else { return };
+        let until =
+            self.now + remaining.unwrap_or_else(|| cpu.cost(&first.message).scaled(slot.slowdown));
+        cpu.in_service = Some((self.now, until));
+        if remaining.is_none() {
+            cpu.busy_at_start = cpu.busy_time;
+        }
+        let generation = cpu.generation;
+        self.queue.push(until, Pending::CpuDone { node, number: generation });
+    }
+
+    /// Delivers the front message and starts on the next.
+    pub(super) fn finish_processing(
+        &mut self,
+        node: NodeId,
+        generation: u32,
+        out: &mut Vec<Event<M>>,
+    ) {
+        let now = self.now;
+        let Some(cpu) = &mut self.nodes[node.index()].cpu else { return };
+        if cpu.generation != generation || cpu.in_service.is_none() {
+            return;
+        }
+        cpu.stop(now);
+        let Some(QueuedMessage { from, sent, message }) = cpu.queue.pop_front() else { return };
+        cpu.last = Some((message.clone(), Duration(cpu.busy_time.0 - cpu.busy_at_start.0)));
+        let cause = self.trace.write(out, now, node, sent, SimEventKind::Delivered { from });
+        self.dispatch(node, cause, Input::Message { from, message }, out);
+        if self.power(node) == PowerState::Up {
+            self.start_processing(node, None);
+        }
+    }
+
+    pub(super) fn suspend_cpu(&mut self, node: NodeId) {
+        let now = self.now;
+        if let Some(cpu) = &mut self.nodes[node.index()].cpu {
+            cpu.stop(now);
+        }
+    }
+
+    pub(super) fn resume_cpu(&mut self, node: NodeId) {
+        let remaining = self.nodes[node.index()].cpu.as_ref().map(|cpu| cpu.remaining);
+        self.start_processing(node, remaining);
+    }
+
+    pub(super) fn clear_cpu_queue(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
+        let now = self.now;
+        let Some(cpu) = &mut self.nodes[node.index()].cpu else { return };
+        cpu.stop(now);
+        for queued in core::mem::take(&mut cpu.queue) {
+            let lost = SimEventKind::Lost { reason: LossReason::Down };
+            self.trace.write(out, now, node, queued.sent, lost);
+        }
+    }
+}

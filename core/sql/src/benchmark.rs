@@ -1,0 +1,47 @@
+//! Benchmark workload: four queries over 1,000,000 orders and 100,000 users. Shared by the native
+//! and browser benchmarks.
+
+use super::{Cluster, Settings};
+use alloc::format;
+
+/// Name and SQL of each query.
+pub const QUERIES: [(&str, &str); 4] = [
+    ("filter and count", "select count(*) from orders where status = 'paid' and amount > 50000"),
+    (
+        "group by 1000 products",
+        "select product_id, sum(amount), avg(amount) from orders group by product_id",
+    ),
+    (
+        "join and group by country",
+        "select u.country, count(*), sum(o.amount) from orders o join users u on o.user_id = u.id group by u.country",
+    ),
+    ("the 10 greatest", "select id, amount from orders order by amount desc, id limit 10"),
+];
+
+/// A loaded cluster. Orders are colocated with their users.
+#[derive(Debug)]
+pub struct OrdersBenchmark(pub Cluster);
+
+impl OrdersBenchmark {
+    #[must_use]
+    pub fn new(shards: usize) -> Self {
+        let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
+        let key = if shards > 1 { "unique (id, user_id)" } else { "primary key (id)" };
+        let sql = format!(
+            "create table users (id int primary key, country text, email text); \
+             create table orders (id int, user_id int, product_id int, amount int, status text, created_at int, {key}) \
+             shard by hash (user_id); create index on orders (user_id); \
+             insert into users select i, 'c' || uniform(i, 1, 20), 'user' || i || '@example.com' from generate_series(1, 100000) i; \
+             insert into orders select i, uniform(i, 1, 100000), uniform(i, 1, 1000), uniform(i, 0, 99999), \
+             case uniform(i, 0, 3) when 0 then 'new' when 1 then 'paid' when 2 then 'sent' else 'back' end, 1700000000 + i \
+             from generate_series(1, 1000000) i"
+        );
+        drop(cluster.run(&sql));
+        Self(cluster)
+    }
+
+    /// Runs `QUERIES[query]` and returns whether it produced rows.
+    pub fn run_query(&mut self, query: usize) -> bool {
+        self.0.run(QUERIES[query].1).is_ok_and(|it| it.iter().any(|it| !it.rows.is_empty()))
+    }
+}

@@ -1,0 +1,141 @@
+//! Binds the targets of UPDATE and DELETE, RETURNING, and ON CONFLICT DO UPDATE.
+
+use super::expression::CallCollector;
+use super::from_clause::{check_unique_aliases, inner_join};
+use super::scope::{ColumnVisibility, ScopeRelation};
+use super::{Binder, Scope};
+use crate::catalog::Table;
+use crate::dialect::Dialect;
+use crate::error::{Span, SqlResult};
+use crate::parse::ast::{Expr, Ident, SelectItem, TableWithJoins};
+use crate::plan::{ColumnId, ColumnInfo, Expr as Planned, LogicalOp, LogicalPlan, PlanExpr};
+use crate::value::Row;
+use alloc::borrow::Cow;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// A projection over materialized rows, executed as a separate query.
+#[derive(Clone, Debug)]
+pub struct RowProjection {
+    input_columns: Vec<ColumnId>,
+    exprs: Vec<PlanExpr>,
+    columns: Vec<ColumnId>,
+    /// Output column names.
+    pub names: Vec<String>,
+    /// Indexed by `ColumnId`.
+    pub column_info: Vec<ColumnInfo>,
+}
+
+impl RowProjection {
+    /// Plans the projection over `rows`.
+    #[must_use]
+    pub fn plan(&self, rows: &[Row]) -> LogicalPlan {
+        let row = |row: &Row| row.iter().map(|value| Planned::Literal(value.clone())).collect();
+        let rows = rows.iter().map(row).collect();
+        let input =
+            LogicalPlan { operation: LogicalOp::Values(rows), columns: self.input_columns.clone() };
+        let operation = LogicalOp::Project(input.into(), self.exprs.clone());
+        LogicalPlan { operation, columns: self.columns.clone() }
+    }
+
+    fn new(
+        mut column_info: Vec<ColumnInfo>,
+        input_columns: Vec<ColumnId>,
+        exprs: Vec<PlanExpr>,
+        names: Vec<String>,
+    ) -> Self {
+        let mut columns = Vec::with_capacity(exprs.len());
+        for (expr, name) in exprs.iter().zip(&names) {
+            columns.push(if let Planned::Column(id) = expr {
+                *id
+            } else {
+                column_info.push(ColumnInfo { name: name.clone(), data_type: None, source: None });
+                column_info.len() as ColumnId - 1
+            });
+        }
+        Self { input_columns, exprs, columns, names, column_info }
+    }
+}
+
+impl Binder<'_> {
+    /// Plans a scan of the target table, with row IDs, cross-joined with the FROM or USING list.
+    pub fn bind_dml_target(
+        &mut self,
+        table: &Rc<Table>,
+        alias: Option<&Ident>,
+        from: &[TableWithJoins],
+    ) -> SqlResult<(LogicalPlan, Scope<'static>)> {
+        let plan = self.bind_scan(table)?;
+        let mut scope = Scope::for_table(table, alias, &plan.columns);
+        if from.is_empty() {
+            return Ok((plan, scope));
+        }
+        let (from_plan, mut relations) = self.bind_from(from, &Scope::default(), None)?;
+        scope.relations.append(&mut relations);
+        check_unique_aliases(&scope.relations, from)?;
+        Ok((inner_join(vec![plan, from_plan], Vec::new()), scope))
+    }
+
+    /// Returns `None` if there is no RETURNING clause.
+    pub fn bind_returning(
+        &mut self,
+        scope: &Scope<'_>,
+        input_columns: &[ColumnId],
+        items: &[SelectItem],
+    ) -> SqlResult<Option<Rc<RowProjection>>> {
+        if items.is_empty() {
+            return Ok(None);
+        }
+        let mut calls = CallCollector::forbidden("in RETURNING");
+        let (outputs, names) =
+            self.bind_select_items(items, scope, None, &mut calls, Span::default())?;
+        let exprs = outputs.into_iter().map(|(expr, _)| expr).collect();
+        Ok(Some(Rc::new(RowProjection::new(
+            self.columns.clone(),
+            input_columns.to_vec(),
+            exprs,
+            names,
+        ))))
+    }
+
+    /// The input is the existing row, its row ID, then the `excluded` row. The output is the
+    /// assigned values, then the result of `filter`, if any.
+    pub fn bind_do_update(
+        mut self,
+        table: &Rc<Table>,
+        alias: Option<&Ident>,
+        assignments: &[Cow<'_, Expr>],
+        filter: Option<&Expr>,
+    ) -> SqlResult<RowProjection> {
+        let mut input_columns = self.bind_scan(table)?.columns;
+        let mut scope = Scope::for_table(table, alias, &input_columns);
+        let mut excluded_columns = self.bind_scan(table)?.columns;
+        excluded_columns.pop();
+        let names = table.columns.iter().map(|it| it.name.as_str());
+        let mut excluded = ScopeRelation::new(Some("excluded".into()), names, &excluded_columns);
+        if self.dialect == Dialect::Sqlite {
+            // Unqualified names refer to the existing row.
+            excluded
+                .columns
+                .iter_mut()
+                .for_each(|it| it.visibility = ColumnVisibility::QualifiedOnly);
+        }
+        scope.relations.push(excluded);
+        input_columns.append(&mut excluded_columns);
+        let mut exprs = Vec::with_capacity(assignments.len() + 1);
+        for expr in assignments {
+            let calls = &mut CallCollector::forbidden("in DO UPDATE");
+            exprs.push(self.bind_expr(expr, &scope, None, calls)?);
+        }
+        if let Some(filter) = filter {
+            let calls = &mut CallCollector::forbidden("in DO UPDATE");
+            let condition = self.bind_expr(filter, &scope, None, calls)?;
+            self.require_boolean(&condition, filter.span)?;
+            exprs.push(Planned::IsTruth(condition.into(), true, false));
+        }
+        let names = vec![String::new(); exprs.len()];
+        Ok(RowProjection::new(self.columns, input_columns, exprs, names))
+    }
+}

@@ -1,0 +1,525 @@
+//! Binds the FROM clause: tables, views, CTEs, subqueries and joins.
+
+use super::expression::CallCollector;
+use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
+use super::{Binder, BoundQuery, CteScope, Scope};
+use crate::error::{Span, SqlError, SqlResult};
+use crate::limits;
+use crate::operator::Comparison;
+use crate::parse::ast::{
+    self, Ident, Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins,
+};
+use crate::plan::{
+    ColumnInfo, ColumnSet, Expr, Function, LateralJoin, LogicalOp, LogicalPlan, OuterJoin, PlanExpr,
+};
+use crate::value::{Type, Value};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// A plan and the relations that it brings into scope.
+pub(super) type BoundFrom = (LogicalPlan, Vec<ScopeRelation>);
+
+impl Binder<'_> {
+    /// Cross-joins the FROM items. An empty list yields one row without columns.
+    pub(super) fn bind_from(
+        &mut self,
+        sources: &[TableWithJoins],
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let (mut plans, mut visible) = (Vec::new(), Vec::new());
+        for source in sources {
+            let scope =
+                Scope { relations: core::mem::take(&mut visible), parent: Some(outer_scope) };
+            let (plan, mut relations) =
+                self.bind_table_with_joins(source, &mut plans, &scope, outer_scope, ctes)?;
+            plans.push(plan);
+            visible = scope.relations;
+            visible.append(&mut relations);
+        }
+        check_unique_aliases(&visible, sources)?;
+        if plans.is_empty() {
+            return Ok((
+                LogicalPlan { operation: LogicalOp::Values(vec![Vec::new()]), columns: Vec::new() },
+                visible,
+            ));
+        }
+        Ok((inner_join(plans, Vec::new()), visible))
+    }
+
+    /// `plans` and `lateral_scope` describe the preceding FROM items. A lateral reference to them
+    /// moves `plans` into the result.
+    fn bind_table_with_joins(
+        &mut self,
+        from: &TableWithJoins,
+        plans: &mut Vec<LogicalPlan>,
+        lateral_scope: &Scope<'_>,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let mut left = self.bind_table_ref(&from.first, lateral_scope, outer_scope, ctes)?;
+        let mut absorbed_preceding = false;
+        if may_be_lateral(&from.first) && references_any(&left.0, plans) {
+            left.0 = lateral_join(
+                inner_join(core::mem::take(plans), Vec::new()),
+                left.0,
+                Vec::new(),
+                false,
+            );
+            absorbed_preceding = true;
+        }
+        for join in &from.joins {
+            let allows_lateral = matches!(join.kind, JoinKind::Inner | JoinKind::Left);
+            if !may_be_lateral(&join.source) {
+                let right = self.bind_table_ref(&join.source, lateral_scope, outer_scope, ctes)?;
+                if absorbed_preceding && !allows_lateral {
+                    return Err(lateral_join_error(join));
+                }
+                left = self.bind_join(left, right, join, false, outer_scope, ctes)?;
+                continue;
+            }
+            let mut sources = lateral_scope.relations.clone();
+            sources.extend(left.1.iter().cloned());
+            let scope = Scope { relations: sources, parent: Some(outer_scope) };
+            let right = self.bind_table_ref(&join.source, &scope, outer_scope, ctes)?;
+            if references_any(&right.0, plans) {
+                plans.push(left.0);
+                left.0 = inner_join(core::mem::take(plans), Vec::new());
+                absorbed_preceding = true;
+            }
+            let is_lateral = references_any(&right.0, core::slice::from_ref(&left.0));
+            if (is_lateral || absorbed_preceding) && !allows_lateral {
+                return Err(lateral_join_error(join));
+            }
+            left = self.bind_join(left, right, join, is_lateral, outer_scope, ctes)?;
+        }
+        Ok(left)
+    }
+
+    fn bind_join(
+        &mut self,
+        (left, mut relations): BoundFrom,
+        (right, mut right_relations): BoundFrom,
+        join: &Join,
+        is_lateral: bool,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let using_columns = match &join.on {
+            JoinConstraint::Using(names) => names.clone(),
+            JoinConstraint::Natural => {
+                natural_join_columns(&relations, &right_relations, join.source.span)
+            }
+            _ => Vec::new(),
+        };
+        let mut on = Vec::new();
+        let mut merged = Vec::new();
+        for name in &using_columns {
+            let find = |sources: &[ScopeRelation]| {
+                Scope { relations: sources.to_vec(), parent: None }.resolve(None, name)
+            };
+            let (left_column, right_column) = (find(&relations)?, find(&right_relations)?);
+            let (mut left, mut right) = (Expr::Column(left_column), Expr::Column(right_column));
+            self.coerce_comparison(&mut left, &mut right, name.span)?;
+            on.push(Expr::Compare(Comparison::Equal, (left, right).into()));
+            merged.push((name.text.clone(), left_column, right_column));
+        }
+        relations.append(&mut right_relations);
+        if let JoinConstraint::On(condition) = &join.on {
+            let scope = Scope { relations, parent: Some(outer_scope) };
+            let bound =
+                self.bind_expr(condition, &scope, ctes, &mut CallCollector::forbidden("in ON"))?;
+            self.require_boolean(&bound, condition.span)?;
+            relations = scope.relations;
+            split_conjuncts(bound, &mut on);
+        }
+        let mut plan = match join.kind {
+            kind if is_lateral => lateral_join(left, right, on, kind == JoinKind::Left),
+            JoinKind::Inner => inner_join(vec![left, right], on),
+            JoinKind::Left => outer_join(left, right, false, on),
+            JoinKind::Right => outer_join(right, left, false, on),
+            JoinKind::Full => outer_join(left, right, true, on),
+        };
+        if merged.is_empty() {
+            return Ok((plan, relations));
+        }
+        // USING and NATURAL merge each column pair, taking the side that is not NULL-extended.
+        let mut columns = Vec::new();
+        for (name, left_column, right_column) in merged {
+            for source in &mut relations {
+                let same = source
+                    .columns
+                    .iter_mut()
+                    .filter(|it| it.id == left_column || it.id == right_column);
+                same.filter(|it| it.name == name)
+                    .for_each(|it| it.visibility = ColumnVisibility::QualifiedOnly);
+            }
+            let (mut left_column, mut right_column) =
+                (Expr::Column(left_column), Expr::Column(right_column));
+            self.unify_types(&mut [&mut left_column, &mut right_column], join.source.span)?;
+            let merged_expr = match join.kind {
+                JoinKind::Inner | JoinKind::Left => left_column,
+                JoinKind::Right => right_column,
+                JoinKind::Full => Expr::Call(Function::Coalesce, vec![left_column, right_column]),
+            };
+            let id = if let Expr::Column(id) = merged_expr {
+                id
+            } else {
+                self.add_computed_column(&name, &merged_expr)
+            };
+            if merged_expr != Expr::Column(id) {
+                plan = with_column(plan, merged_expr, id);
+            }
+            columns.push(ScopeColumn { name, id, visibility: ColumnVisibility::Normal });
+        }
+        relations.insert(0, ScopeRelation { name: None, columns });
+        Ok((plan, relations))
+    }
+
+    fn bind_table_ref(
+        &mut self,
+        source: &TableRef,
+        lateral_scope: &Scope<'_>,
+        outer_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundFrom> {
+        let alias = source.alias.as_ref().map(|it| it.text.clone());
+        let (bound, name) = match &source.kind {
+            TableRefKind::NestedJoin(from) => {
+                if let Some(alias) = &source.alias {
+                    return Err(SqlError::at(alias.span, "joins in parentheses take no name yet"));
+                }
+                return self.bind_table_with_joins(
+                    from,
+                    &mut Vec::new(),
+                    lateral_scope,
+                    outer_scope,
+                    ctes,
+                );
+            }
+            TableRefKind::Subquery(query) => {
+                // Without LATERAL, only enclosing queries are in scope.
+                (
+                    self.bind_query(
+                        query,
+                        if source.lateral { lateral_scope } else { outer_scope },
+                        ctes,
+                    )?,
+                    None,
+                )
+            }
+            TableRefKind::Function(name, args) => (
+                self.bind_generate_series(name, args, lateral_scope, ctes)?,
+                Some(name.text.clone()),
+            ),
+            TableRefKind::Named(name) => match self.bind_cte_or_view(name, ctes)? {
+                Some(bound) => (bound, Some(name.text.clone())),
+                None => {
+                    let Some(table) = self.catalog.tables.get(&name.text) else {
+                        return Err(self.unknown_table_error(name));
+                    };
+                    let table = Rc::clone(table);
+                    let is_same_table = |it: &ColumnInfo| {
+                        it.source.as_ref().is_some_and(|it| it.0.name == table.name)
+                    };
+                    let is_repeated = self.columns.iter().any(is_same_table);
+                    let plan = self.bind_scan(&table)?;
+                    // Use the alias so that EXPLAIN distinguishes scans of the same table.
+                    for (id, alias) in
+                        plan.columns.iter().zip(alias.iter().cycle()).filter(|_| is_repeated)
+                    {
+                        let display_name = &mut self.columns[*id as usize].name;
+                        *display_name = format!("{alias}{}", &display_name[table.name.len()..]);
+                    }
+                    let names =
+                        aliased_names(table.columns.iter().map(|it| it.name.as_str()), source)?;
+                    let names = names.iter().map(String::as_str);
+                    let name = alias.unwrap_or_else(|| name.text.clone());
+                    let visible = ScopeRelation::new(Some(name), names, &plan.columns);
+                    return Ok((plan, vec![visible]));
+                }
+            },
+        };
+        self.resolve_unknown_types(&bound.plan);
+        let names = aliased_names(bound.names.iter().map(String::as_str), source)?;
+        // As in PostgreSQL, a function's alias also names its column.
+        let names = match (&source.kind, &alias) {
+            (TableRefKind::Function(..), Some(alias)) if source.columns.is_empty() => {
+                vec![alias.clone()]
+            }
+            _ => names,
+        };
+        let named_ids = names.into_iter().zip(&bound.plan.columns);
+        let columns = named_ids
+            .map(|(name, id)| ScopeColumn { name, id: *id, visibility: ColumnVisibility::Normal })
+            .collect();
+        Ok((bound.plan, vec![ScopeRelation { name: alias.or(name), columns }]))
+    }
+
+    fn bind_generate_series(
+        &mut self,
+        name: &Ident,
+        args: &[ast::Expr],
+        lateral_scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<BoundQuery> {
+        if name.text != "generate_series" || !(2..=3).contains(&args.len()) {
+            let message = format!(
+                "there is no function {} that gives rows from {} values",
+                name.text,
+                args.len()
+            );
+            return Err(
+                SqlError::at(name.span, message).hint("there is generate_series(from, to, step)")
+            );
+        }
+        let mut numbers = [1; 3].map(|number| Expr::Literal(Value::Integer(number)));
+        for (number, expr) in numbers.iter_mut().zip(args) {
+            *number = self.bind_expr(
+                expr,
+                lateral_scope,
+                ctes,
+                &mut CallCollector::forbidden("in FROM"),
+            )?;
+            let is_integer = match number {
+                Expr::Literal(value) => matches!(value, Value::Integer(_) | Value::Null),
+                number => self.infer_type(number).is_none_or(Type::is_integer),
+            };
+            if !is_integer {
+                return Err(SqlError::at(expr.span, "a whole number is expected here"));
+            }
+        }
+        if numbers[2] == Expr::Literal(Value::Integer(0)) {
+            return Err(SqlError::at(args[2].span, "a step of 0 leads nowhere"));
+        }
+        let data_type = self.common_type(numbers.iter()).or(Some(Type::Integer));
+        let id = self.add_column(ColumnInfo { name: name.text.clone(), data_type, source: None });
+        let plan = LogicalPlan { operation: LogicalOp::Series(numbers.into()), columns: vec![id] };
+        Ok(BoundQuery { plan, names: vec![name.text.clone()] })
+    }
+
+    /// Inlines the CTE or view called `name`, if there is one.
+    fn bind_cte_or_view(
+        &mut self,
+        name: &Ident,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<Option<BoundQuery>> {
+        let mut level = ctes;
+        while let Some(current) = level {
+            if let Some(recursive) = current.recursive.filter(|it| it.name == name.text) {
+                return self.bind_self_reference(recursive, name.span).map(Some);
+            }
+            if let Some(i) = current.ctes.iter().rposition(|it| it.name.text == name.text) {
+                let cte = &current.ctes[i];
+                // A CTE sees only earlier CTEs.
+                let preceding =
+                    CteScope { ctes: &current.ctes[..i], recursive: None, parent: current.parent };
+                let mut bound = self.bind_nested(name.span, |binder| {
+                    if cte.recursive {
+                        return binder.bind_recursive_cte(cte, &preceding);
+                    }
+                    binder.bind_query(&cte.query, &Scope::default(), Some(&preceding))
+                })?;
+                apply_column_aliases(&mut bound, &cte.columns)?;
+                return Ok(Some(bound));
+            }
+            level = current.parent;
+        }
+        let catalog = self.catalog;
+        let statement_ctes = &catalog.statement_ctes[..self.visible_statement_ctes];
+        if let Some(i) = statement_ctes.iter().rposition(|it| it.name.text == name.text) {
+            let cte = &statement_ctes[i];
+            let preceding = core::mem::replace(&mut self.visible_statement_ctes, i);
+            let bound = self.bind_nested(name.span, |binder| {
+                if cte.recursive {
+                    return binder.bind_recursive_cte(
+                        cte,
+                        &CteScope { ctes: &[], recursive: None, parent: None },
+                    );
+                }
+                binder.bind_query(&cte.query, &Scope::default(), None)
+            });
+            self.visible_statement_ctes = preceding;
+            let mut bound = bound?;
+            apply_column_aliases(&mut bound, &cte.columns)?;
+            return Ok(Some(bound));
+        }
+        let Some(view) = catalog.views.get(&name.text).map(Rc::clone) else {
+            return Ok(None);
+        };
+        // The statement's CTEs are not visible inside a view.
+        let preceding = core::mem::take(&mut self.visible_statement_ctes);
+        let bound = self.bind_nested(name.span, |binder| {
+            // Error spans refer to the view's definition; they are replaced below.
+            let bound = binder.bind_query(&view.query, &Scope::default(), None);
+            bound.map_err(|it| it.with_context(&format!("view {}", name.text)))
+        });
+        self.visible_statement_ctes = preceding;
+        let mut bound = bound.map_err(|it| it.with_span(name.span))?;
+        apply_column_aliases(&mut bound, &view.columns)?;
+        Ok(Some(bound))
+    }
+
+    fn bind_nested(
+        &mut self,
+        span: Span,
+        bind: impl FnOnce(&mut Self) -> SqlResult<BoundQuery>,
+    ) -> SqlResult<BoundQuery> {
+        self.count_table_ref()?;
+        self.depth += 1;
+        if self.depth > limits::MAX_QUERY_DEPTH {
+            let message =
+                format!("views stand in each other deeper than {} levels", limits::MAX_QUERY_DEPTH);
+            return Err(SqlError::at(span, message));
+        }
+        let bound = bind(self);
+        self.depth -= 1;
+        bound
+    }
+}
+
+pub(super) fn apply_column_aliases(bound: &mut BoundQuery, names: &[Ident]) -> SqlResult<()> {
+    if let Some(extra) = names.get(bound.names.len()) {
+        let message = format!("there are only {} columns to name", bound.names.len());
+        return Err(SqlError::at(extra.span, message));
+    }
+    for (name, new) in bound.names.iter_mut().zip(names) {
+        name.clone_from(&new.text);
+    }
+    Ok(())
+}
+
+fn aliased_names<'n>(
+    names: impl Iterator<Item = &'n str>,
+    source: &TableRef,
+) -> SqlResult<Vec<String>> {
+    let mut names: Vec<String> = names.map(String::from).collect();
+    if let Some(extra) = source.columns.get(names.len()) {
+        let message = format!("there are only {} columns to name", names.len());
+        return Err(SqlError::at(extra.span, message));
+    }
+    for (name, new) in names.iter_mut().zip(&source.columns) {
+        name.clone_from(&new.text);
+    }
+    Ok(names)
+}
+
+fn natural_join_columns(left: &[ScopeRelation], right: &[ScopeRelation], span: Span) -> Vec<Ident> {
+    let visible_names = |sources: &[ScopeRelation]| -> Vec<String> {
+        let columns = sources.iter().flat_map(|it| &it.columns);
+        columns
+            .filter(|it| it.visibility == ColumnVisibility::Normal)
+            .map(|it| it.name.clone())
+            .collect()
+    };
+    let right = visible_names(right);
+    let mut names = visible_names(left);
+    names.retain(|name| right.contains(name));
+    names.into_iter().map(|text| Ident { text, span }).collect()
+}
+
+pub(super) fn check_unique_aliases(
+    visible: &[ScopeRelation],
+    sources: &[TableWithJoins],
+) -> SqlResult<()> {
+    for (i, source) in visible.iter().enumerate() {
+        let same = visible[..i].iter().any(|it| it.name.is_some() && it.name == source.name);
+        if let (true, Some(name)) = (same, &source.name) {
+            let span = sources.iter().flat_map(|it| {
+                core::iter::once(&it.first).chain(it.joins.iter().map(|join| &join.source))
+            });
+            let span = span.last().map_or_else(Span::default, |it| it.span);
+            return Err(SqlError::at(span, format!("two sources are called {name}"))
+                .hint("AS gives one of them another name"));
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn split_conjuncts(condition: PlanExpr, into: &mut Vec<PlanExpr>) {
+    match condition {
+        Expr::And(parts) => parts.into_iter().for_each(|it| split_conjuncts(it, into)),
+        condition => into.push(condition),
+    }
+}
+
+/// Builds an n-ary inner join, flattening nested inner joins.
+pub(super) fn inner_join(plans: Vec<LogicalPlan>, mut on: Vec<PlanExpr>) -> LogicalPlan {
+    let columns = plans.iter().flat_map(|it| it.columns.iter().copied()).collect();
+    let mut flat = Vec::with_capacity(plans.len());
+    for plan in plans {
+        match plan.operation {
+            LogicalOp::InnerJoin(mut inputs, mut conditions) => {
+                flat.append(&mut inputs);
+                on.append(&mut conditions);
+            }
+            _ => flat.push(plan),
+        }
+    }
+    if flat.len() == 1 && on.is_empty() {
+        return flat.remove(0);
+    }
+    LogicalPlan { operation: LogicalOp::InnerJoin(flat, on), columns }
+}
+
+fn outer_join(left: LogicalPlan, right: LogicalPlan, full: bool, on: Vec<PlanExpr>) -> LogicalPlan {
+    let columns = left.columns.iter().chain(&right.columns).copied().collect();
+    LogicalPlan {
+        operation: LogicalOp::OuterJoin(OuterJoin { left, right, full, on }.into()),
+        columns,
+    }
+}
+
+/// Functions in FROM are implicitly lateral.
+fn may_be_lateral(source: &TableRef) -> bool {
+    match &source.kind {
+        TableRefKind::Function(..) => true,
+        TableRefKind::NestedJoin(from) => {
+            may_be_lateral(&from.first) || from.joins.iter().any(|it| may_be_lateral(&it.source))
+        }
+        _ => source.lateral,
+    }
+}
+
+fn references_any(plan: &LogicalPlan, others: &[LogicalPlan]) -> bool {
+    let referenced = ColumnSet::from_plan(plan);
+    others.iter().any(|it| referenced.contains_any(&it.columns))
+}
+
+fn lateral_join_error(join: &Join) -> SqlError {
+    SqlError::at(join.source.span, "a source that sees others stands in no RIGHT or FULL JOIN")
+        .hint("write it as a LEFT JOIN")
+}
+
+/// Builds a join that evaluates `right`, filtered by `on`, for each row of `left`.
+fn lateral_join(
+    left: LogicalPlan,
+    right: LogicalPlan,
+    on: Vec<PlanExpr>,
+    outer: bool,
+) -> LogicalPlan {
+    let columns = left.columns.iter().chain(&right.columns).copied().collect();
+    let right = if on.is_empty() {
+        right
+    } else {
+        LogicalPlan {
+            columns: right.columns.clone(),
+            operation: LogicalOp::Filter(right.into(), on),
+        }
+    };
+    LogicalPlan {
+        operation: LogicalOp::Lateral(LateralJoin { left, right, outer }.into()),
+        columns,
+    }
+}
+
+fn with_column(plan: LogicalPlan, expr: PlanExpr, id: u32) -> LogicalPlan {
+    let mut exprs: Vec<PlanExpr> = plan.columns.iter().map(|it| Expr::Column(*it)).collect();
+    let mut columns = plan.columns.clone();
+    exprs.push(expr);
+    columns.push(id);
+    LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns }
+}

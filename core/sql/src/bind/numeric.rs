@@ -1,0 +1,175 @@
+//! Numeric type promotion and implicit casts.
+
+use super::Binder;
+use crate::error::{Span, SqlResult};
+use crate::operator::BinaryOp;
+use crate::plan::{ColumnId, ColumnInfo, Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
+use crate::value::{Type, Value, cast};
+use alloc::vec::Vec;
+
+/// The wider of two types, ignoring unknown ones.
+pub(super) fn wider_type(left: Option<Type>, right: Option<Type>) -> Option<Type> {
+    match (left, right) {
+        (Some(left), Some(right)) => Some(left.common_type(right)),
+        (left, right) => left.or(right),
+    }
+}
+
+impl Binder<'_> {
+    pub(super) fn common_type<'e>(
+        &self,
+        exprs: impl Iterator<Item = &'e PlanExpr>,
+    ) -> Option<Type> {
+        exprs.fold(None, |data_type, it| wider_type(data_type, self.infer_type(it)))
+    }
+
+    pub(super) fn numeric_chain_type(
+        &self,
+        first: &PlanExpr,
+        rest: &[(BinaryOp, PlanExpr)],
+    ) -> Option<Type> {
+        if self.dialect.is_sqlite() {
+            let operands = core::iter::once(first).chain(rest.iter().map(|it| &it.1));
+            let is_real = operands.filter_map(|it| self.infer_type(it)).any(|it| it == Type::Real);
+            return Some(if is_real { Type::Real } else { Type::BigInt });
+        }
+        let operands = core::iter::once(first).chain(rest.iter().map(|it| &it.1));
+        self.common_type(operands).map(Type::without_precision).or(Some(Type::Integer))
+    }
+
+    /// Adds an overflow check to SMALLINT and INTEGER expressions, which are computed in 64 bits.
+    pub(super) fn range_checked(&self, expr: PlanExpr) -> PlanExpr {
+        match self.infer_type(&expr) {
+            Some(data_type @ (Type::SmallInt | Type::Integer)) if !self.dialect.is_sqlite() => {
+                Expr::Coerce(expr.into(), data_type)
+            }
+            _ => expr,
+        }
+    }
+
+    /// Builds an arithmetic chain. The type widens from left to right, and the result is
+    /// range-checked before each widening.
+    pub(super) fn range_checked_chain(
+        &self,
+        first: PlanExpr,
+        rest: Vec<(BinaryOp, PlanExpr)>,
+    ) -> PlanExpr {
+        let is_non_arithmetic =
+            |(op, _): &(BinaryOp, PlanExpr)| matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
+        if self.dialect.is_sqlite() || rest.iter().any(is_non_arithmetic) {
+            return Expr::Chain(first.into(), rest);
+        }
+        let mut data_type = self.infer_type(&first);
+        let (mut left, mut steps) = (first, Vec::with_capacity(rest.len()));
+        for (op, next) in rest {
+            let widened = wider_type(data_type, self.infer_type(&next));
+            if widened != data_type && !steps.is_empty() {
+                let before = core::mem::take(&mut steps);
+                left = self.range_checked(Expr::Chain(left.into(), before));
+            }
+            data_type = widened;
+            steps.push((op, next));
+        }
+        self.range_checked(Expr::Chain(left.into(), steps))
+    }
+
+    /// PostgreSQL defines some of these functions only for NUMERIC and DOUBLE PRECISION.
+    pub(super) fn numeric_function_type(
+        &self,
+        function: Function,
+        args: &[PlanExpr],
+    ) -> Option<Type> {
+        let data_type =
+            args.first().and_then(|it| self.infer_type(it)).map(Type::without_precision);
+        if self.dialect.is_sqlite() {
+            return if function == Function::Sign { Some(Type::Integer) } else { data_type };
+        }
+        match function {
+            Function::Mod => self.common_type(args.iter()).map(Type::without_precision),
+            Function::Abs => data_type,
+            _ if args.len() == 2 && data_type != Some(Type::Real) => Some(Type::Decimal(None)),
+            _ => Some(data_type.filter(|it| it.is_decimal()).unwrap_or(Type::Real)),
+        }
+    }
+
+    /// Casts `expr` if it is a string literal, or has a compatible type with a different
+    /// representation.
+    pub(super) fn coerce(&self, expr: &mut PlanExpr, data_type: Type, span: Span) -> SqlResult<()> {
+        let data_type = data_type.without_precision();
+        let is_noop = match self.infer_type(expr) {
+            Some(actual) => {
+                actual.has_same_representation(data_type) || !actual.is_comparable_with(data_type)
+            }
+            None => !matches!(expr, Expr::Literal(Value::Text(_))),
+        };
+        if is_noop {
+            return Ok(());
+        }
+        if let Expr::Literal(value) = expr {
+            *value = cast(value, data_type, self.dialect).map_err(|it| it.with_span(span))?;
+            return Ok(());
+        }
+        let inner = core::mem::replace(expr, Expr::Literal(Value::Null));
+        *expr = Expr::Cast(inner.into(), data_type);
+        Ok(())
+    }
+
+    /// Coerces alternatives, such as CASE results, to their common numeric or date/time type.
+    pub(super) fn unify_types(&self, exprs: &mut [&mut PlanExpr], span: Span) -> SqlResult<()> {
+        if self.dialect.is_sqlite() {
+            return Ok(());
+        }
+        match self.common_type(exprs.iter().map(|it| &**it)) {
+            Some(data_type) if data_type.is_number() || data_type.is_temporal() => {
+                exprs.iter_mut().try_for_each(|it| self.coerce(it, data_type, span))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Adds a projection that casts the output of `plan` to `types`, if needed.
+    pub(super) fn coerce_columns(
+        &mut self,
+        plan: LogicalPlan,
+        types: &[Option<Type>],
+        span: Span,
+    ) -> SqlResult<LogicalPlan> {
+        let needs_no_cast = |(id, data_type): (&ColumnId, &Option<Type>)| match (
+            self.columns[*id as usize].data_type,
+            data_type,
+        ) {
+            (Some(actual), Some(data_type)) => {
+                actual.has_same_representation(*data_type) || !actual.is_comparable_with(*data_type)
+            }
+            // An untyped literal is represented as text.
+            (None, Some(data_type)) => *data_type == Type::Text,
+            _ => true,
+        };
+        if self.dialect.is_sqlite() || plan.columns.iter().zip(types).all(needs_no_cast) {
+            return Ok(plan);
+        }
+        let (mut exprs, mut columns) = (Vec::new(), Vec::new());
+        for (id, data_type) in plan.columns.iter().zip(types) {
+            let mut expr = Expr::Column(*id);
+            match (self.infer_type(&expr), data_type) {
+                (None, Some(data_type)) if *data_type != Type::Text => {
+                    expr = Expr::Cast(expr.into(), data_type.without_precision());
+                }
+                (_, Some(data_type)) => self.coerce(&mut expr, *data_type, span)?,
+                _ => {}
+            }
+            if matches!(expr, Expr::Column(_)) {
+                columns.push(*id);
+            } else {
+                let name = self.columns[*id as usize].name.clone();
+                columns.push(self.add_column(ColumnInfo {
+                    name,
+                    data_type: *data_type,
+                    source: None,
+                }));
+            }
+            exprs.push(expr);
+        }
+        Ok(LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns })
+    }
+}

@@ -1,0 +1,61 @@
+//! Type checking of date, timestamp and interval arithmetic.
+
+use super::Binder;
+use crate::error::{Span, SqlError, SqlResult};
+use crate::operator::BinaryOp;
+use crate::plan::{Expr, PlanExpr};
+use crate::value::{Type, Value};
+use alloc::format;
+use alloc::vec::Vec;
+
+impl Binder<'_> {
+    /// Whether the chain is arithmetic and has a date/time operand.
+    pub(super) fn is_temporal_chain(
+        &self,
+        first: &PlanExpr,
+        rest: &[(BinaryOp, PlanExpr)],
+    ) -> bool {
+        let is_arithmetic = |op: BinaryOp| !matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
+        let is_time = |expr: &PlanExpr| self.infer_type(expr).is_some_and(Type::is_temporal);
+        rest.iter().all(|(op, _)| is_arithmetic(*op))
+            && (is_time(first) || rest.iter().any(|(_, it)| is_time(it)))
+    }
+
+    pub(super) fn bind_temporal_chain(
+        &self,
+        mut first: PlanExpr,
+        mut rest: Vec<(BinaryOp, PlanExpr)>,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let mut result_type = self.infer_type(&first);
+        for (i, (op, value)) in rest.iter_mut().enumerate() {
+            let op = *op;
+            // A string literal takes the other operand's type, unless it is added to a timestamp or
+            // used as a factor.
+            let literal_type = |data_type: Type| match (op, data_type) {
+                (BinaryOp::Add, Type::Timestamp | Type::TimestampTz) => Type::Interval,
+                (BinaryOp::Multiply | BinaryOp::Divide, _) => Type::Real,
+                _ => data_type,
+            };
+            if let (Some(data_type), Expr::Literal(Value::Text(_))) = (result_type, &*value) {
+                self.coerce_literal(value, literal_type(data_type), span)?;
+            }
+            let next = self.infer_type(value);
+            if let (Some(data_type), Expr::Literal(Value::Text(_)), 0) = (next, &first, i) {
+                self.coerce_literal(&mut first, literal_type(data_type), span)?;
+                result_type = self.infer_type(&first);
+            }
+            let (Some(left), Some(right)) = (result_type, next) else {
+                result_type = result_type.or(next);
+                continue;
+            };
+            result_type = self.arithmetic_type(left, op, right);
+            if result_type.is_none() {
+                let (left, right) = (left.name(), right.name());
+                let message = format!("there is no {left} {} {right}", op.symbol());
+                return Err(SqlError::at(span, message));
+            }
+        }
+        Ok(Expr::Chain(first.into(), rest))
+    }
+}

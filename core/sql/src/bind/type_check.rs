@@ -1,0 +1,263 @@
+//! Type inference, implicit coercion and SQLite's type affinity.
+
+use super::Binder;
+use crate::error::{Span, SqlError, SqlResult};
+use crate::operator::BinaryOp;
+use crate::plan::{Aggregate, Expr, Function, PlanExpr};
+use crate::value::{Type, Value, apply_numeric_affinity, cast, temporal_result_type};
+use alloc::format;
+
+impl Binder<'_> {
+    /// Returns `None` for unknown types, including NULL and string literals, which take their type
+    /// from context.
+    pub(super) fn infer_type(&self, expr: &PlanExpr) -> Option<Type> {
+        let boolean_type = if self.dialect.is_sqlite() { Type::Integer } else { Type::Boolean };
+        match expr {
+            Expr::Literal(value) => match value {
+                Value::Null | Value::Text(_) => None,
+                Value::Boolean(_) => Some(Type::Boolean),
+                Value::Integer(number) => Some(Type::of_integer_literal(*number)),
+                Value::Numeric(_) => Some(Type::Decimal(None)),
+                Value::Real(_) => Some(Type::Real),
+                Value::Bytes(_) => Some(Type::Bytes),
+                Value::Date(_) => Some(Type::Date),
+                Value::Timestamp(_) => Some(Type::Timestamp),
+                Value::TimestampTz(_) => Some(Type::TimestampTz),
+                Value::Interval(_) => Some(Type::Interval),
+            },
+            Expr::Column(id) => self.columns.get(*id as usize).and_then(|it| it.data_type),
+            Expr::Chain(first, rest) => match rest.last()?.0 {
+                BinaryOp::Compare(_) => Some(boolean_type),
+                BinaryOp::Concat => {
+                    let mut operands =
+                        core::iter::once(&**first).chain(rest.iter().map(|it| &it.1));
+                    let has_bytes = operands.any(|it| self.infer_type(it) == Some(Type::Bytes));
+                    Some(if has_bytes && !self.dialect.is_sqlite() {
+                        Type::Bytes
+                    } else {
+                        Type::Text
+                    })
+                }
+                _ => {
+                    let operands = core::iter::once(&**first).chain(rest.iter().map(|it| &it.1));
+                    if operands.clone().any(|it| self.infer_type(it).is_some_and(Type::is_temporal))
+                    {
+                        let first = self.infer_type(first)?;
+                        return rest.iter().try_fold(first, |data_type, (op, it)| {
+                            self.arithmetic_type(data_type, *op, self.infer_type(it)?)
+                        });
+                    }
+                    self.numeric_chain_type(first, rest)
+                }
+            },
+            Expr::Negate(it) => self.infer_type(it).map(Type::without_precision),
+            Expr::BitNot(_) => Some(Type::BigInt),
+            Expr::Cast(_, data_type) | Expr::Coerce(_, data_type) => Some(*data_type),
+            Expr::Case(_, arms, otherwise) => {
+                let results = arms.iter().map(|it| &it.1).chain(otherwise.as_deref());
+                self.common_type(results)
+            }
+            Expr::Call(function, args) => match function {
+                Function::Lower
+                | Function::Upper
+                | Function::Substr
+                | Function::Trim
+                | Function::TrimLeft
+                | Function::TrimRight
+                | Function::Replace
+                | Function::Concat
+                | Function::TypeOf => Some(Type::Text),
+                Function::Length | Function::Position => Some(Type::Integer),
+                Function::DatePart => Some(Type::Real),
+                Function::Extract => Some(Type::Decimal(None)),
+                Function::Abs
+                | Function::Round
+                | Function::Floor
+                | Function::Ceil
+                | Function::Trunc
+                | Function::Sign
+                | Function::Mod => self.numeric_function_type(*function, args),
+                Function::DateTrunc => match args.get(1).and_then(|it| self.infer_type(it)) {
+                    Some(Type::Date | Type::TimestampTz) => Some(Type::TimestampTz),
+                    _ => Some(Type::Timestamp),
+                },
+                Function::Uniform => self.common_type(args.iter().skip(1)),
+                Function::Zipf => args.get(1).and_then(|it| self.infer_type(it)),
+                Function::MakeDate => Some(Type::Date),
+                Function::NullIf => args.first().and_then(|it| self.infer_type(it)),
+                _ => self.common_type(args.iter()),
+            },
+            Expr::ScalarSubquery(plan) => {
+                let id = plan.columns.first()?;
+                self.columns.get(*id as usize).and_then(|it| it.data_type)
+            }
+            _ => Some(boolean_type),
+        }
+    }
+
+    /// The result type of `lhs op rhs`, or `None` for an invalid date/time operation.
+    pub(super) fn arithmetic_type(&self, lhs: Type, op: BinaryOp, rhs: Type) -> Option<Type> {
+        if lhs.is_temporal() || rhs.is_temporal() {
+            return temporal_result_type(op, lhs, rhs);
+        }
+        Some(lhs.common_type(rhs).without_precision())
+    }
+
+    /// Selects the SUM overload: in PostgreSQL, `sum(bigint)` is NUMERIC.
+    pub(super) fn resolve_sum(
+        &self,
+        function: Aggregate,
+        argument: Option<&PlanExpr>,
+    ) -> Aggregate {
+        let data_type = argument.and_then(|it| self.infer_type(it));
+        if function == Aggregate::Sum
+            && data_type == Some(Type::BigInt)
+            && !self.dialect.is_sqlite()
+        {
+            return Aggregate::BigIntSum;
+        }
+        function
+    }
+
+    pub(super) fn aggregate_type(
+        &self,
+        function: Aggregate,
+        argument: Option<&PlanExpr>,
+    ) -> Option<Type> {
+        match function {
+            Aggregate::Count | Aggregate::ApproxDistinct => Some(Type::BigInt),
+            Aggregate::Avg | Aggregate::Variance { .. } if !self.dialect.is_sqlite() => {
+                argument.and_then(|it| self.infer_type(it)).map(|data_type| match data_type {
+                    Type::Real | Type::Interval => data_type,
+                    _ => Type::Decimal(None),
+                })
+            }
+            Aggregate::Avg | Aggregate::Total => Some(Type::Real),
+            Aggregate::BigIntSum => Some(Type::Decimal(None)),
+            Aggregate::StringAgg => Some(Type::Text),
+            Aggregate::Sum => match argument.and_then(|it| self.infer_type(it)) {
+                Some(data_type) if data_type.is_integer() => Some(Type::BigInt),
+                data_type => data_type.map(Type::without_precision),
+            },
+            Aggregate::First => argument.and_then(|it| self.infer_type(it)),
+            _ => argument.and_then(|it| self.infer_type(it)).map(Type::without_precision),
+        }
+    }
+
+    /// SQLite's affinity of an expression. Only table columns and casts have one.
+    fn affinity(&self, expr: &PlanExpr) -> Option<Type> {
+        match expr {
+            Expr::Column(id) => {
+                let info = self.columns.get(*id as usize)?;
+                info.source.as_ref().and(info.data_type)
+            }
+            Expr::Cast(_, data_type) => Some(*data_type),
+            _ => None,
+        }
+    }
+
+    /// Coerces two operands to comparable types, or fails.
+    pub(super) fn coerce_comparison(
+        &self,
+        lhs: &mut PlanExpr,
+        rhs: &mut PlanExpr,
+        span: Span,
+    ) -> SqlResult<()> {
+        if self.dialect.is_sqlite() {
+            let (left, right) = (self.affinity(lhs), self.affinity(rhs));
+            self.apply_affinity(lhs, left, right);
+            self.apply_affinity(rhs, right, left);
+            return Ok(());
+        }
+        // Strip casts from integer and NULL literals. Integer width does not affect comparison, and
+        // shard pruning needs bare literals.
+        for side in [&mut *lhs, &mut *rhs] {
+            if let Expr::Cast(inner, data_type) = side
+                && let (Expr::Literal(value @ Value::Integer(_)), true)
+                | (Expr::Literal(value @ Value::Null), _) = (&**inner, data_type.is_integer())
+            {
+                *side = Expr::Literal(value.clone());
+            }
+        }
+        let (left, right) = (self.infer_type(lhs), self.infer_type(rhs));
+        match (left, right) {
+            (None, Some(data_type)) => self.coerce_literal(lhs, data_type, span),
+            (Some(data_type), None) => self.coerce_literal(rhs, data_type, span),
+            (Some(left), Some(right)) if !left.is_comparable_with(right) => {
+                let message = format!("{} and {} cannot be compared", left.name(), right.name());
+                Err(SqlError::at(span, message)
+                    .hint("a cast makes one of the other: CAST(x AS TEXT)"))
+            }
+            // As in PostgreSQL, an exact number is converted to a float when compared with one.
+            (Some(Type::Real), Some(Type::Decimal(_) | Type::BigInt)) => {
+                self.coerce(rhs, Type::Real, span)
+            }
+            (Some(Type::Decimal(_) | Type::BigInt), Some(Type::Real)) => {
+                self.coerce(lhs, Type::Real, span)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Converts a string literal to `data_type`; leaves other expressions unchanged.
+    pub(super) fn coerce_literal(
+        &self,
+        expr: &mut PlanExpr,
+        data_type: Type,
+        span: Span,
+    ) -> SqlResult<()> {
+        if let Expr::Literal(value @ Value::Text(_)) = expr {
+            let converted = cast(value, data_type.without_precision(), self.dialect);
+            *value = converted.map_err(|it| it.with_span(span))?;
+        }
+        Ok(())
+    }
+
+    /// SQLite's comparison rule: numeric affinity applies to a non-numeric operand, and text
+    /// affinity to an operand without any.
+    fn apply_affinity(
+        &self,
+        expr: &mut PlanExpr,
+        affinity: Option<Type>,
+        other_affinity: Option<Type>,
+    ) {
+        let target = match (affinity, other_affinity) {
+            (affinity, Some(other_affinity))
+                if other_affinity.is_number() && !affinity.is_some_and(Type::is_number) =>
+            {
+                other_affinity
+            }
+            (None, Some(Type::Text)) => Type::Text,
+            _ => return,
+        };
+        let is_compatible = match self.infer_type(expr) {
+            Some(data_type) => data_type == target || data_type.is_number() && target.is_number(),
+            None => false,
+        };
+        if is_compatible {
+            return;
+        }
+        if let Expr::Literal(value) = expr {
+            *value = match (&*value, target) {
+                (Value::Integer(_) | Value::Real(_), Type::Text) => {
+                    Value::Text(value.to_text(self.dialect).into())
+                }
+                (_, Type::Text) => return,
+                (value, _) => apply_numeric_affinity(value),
+            };
+            return;
+        }
+        let inner = core::mem::replace(expr, Expr::Literal(Value::Null));
+        *expr = Expr::Coerce(inner.into(), target);
+    }
+
+    pub(super) fn require_boolean(&self, expr: &PlanExpr, span: Span) -> SqlResult<()> {
+        match self.infer_type(expr) {
+            Some(data_type) if !self.dialect.is_sqlite() && data_type != Type::Boolean => {
+                let message = format!("a condition is true or false, not {}", data_type.name());
+                Err(SqlError::at(span, message))
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! Compiles logical expressions: resolves column IDs to row offsets and plans subqueries.
+
+use super::prune::prune_shards;
+use super::{Exchange, Fragment, Location, OuterScope, Partitioning, Planner, Stage, StageKind};
+use crate::error::{SqlError, SqlResult};
+use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
+use crate::operator::Comparison;
+use crate::plan::{ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp, LogicalPlan, PlanExpr};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::vec::Vec;
+
+struct ExprCompiler<'a, 'p> {
+    planner: &'a mut Planner<'p>,
+    columns: &'a [ColumnId],
+    on_shards: bool,
+    exchanges: &'a mut Vec<Exchange>,
+    /// Whether the next subquery is the operand of IN.
+    is_set: bool,
+}
+
+impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompiler<'_, '_> {
+    fn column(&mut self, column: &ColumnId) -> SqlResult<PhysicalExpr> {
+        if let Some(pos) = self.columns.iter().position(|it| it == column) {
+            return Ok(Expr::Column(ColumnSlot::Local(pos)));
+        }
+        for (depth, frame) in self.planner.outer_scopes.iter().rev().enumerate() {
+            if let Some(pos) = frame.columns.iter().position(|it| it == column) {
+                return Ok(Expr::Column(ColumnSlot::Outer(depth, pos)));
+            }
+        }
+        let name =
+            self.planner.column_info.get(*column as usize).map_or("?", |it| it.name.as_str());
+        Err(SqlError::new(format!("the planner has lost column {name}")))
+    }
+
+    fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<SubPlan> {
+        let is_set = core::mem::take(&mut self.is_set);
+        let planner = &mut *self.planner;
+        let referenced = ColumnSet::from_plan(query);
+        let is_correlated = referenced.contains_any(self.columns);
+        if !is_correlated
+            && !planner.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns))
+        {
+            // Uncorrelated: run once, as an earlier stage.
+            let stage = planner.plan_uncorrelated(query, is_set)?;
+            if self.on_shards {
+                self.exchanges.push(Exchange { stage, repartition: None });
+            }
+            return Ok(SubPlan::Materialized(stage));
+        }
+        planner.outer_scopes.push(OuterScope { columns: self.columns.to_vec() });
+        let was_inside = core::mem::replace(&mut planner.in_shard_subquery, self.on_shards);
+        let needed = ColumnSet::from_columns(&query.columns);
+        let fragment = planner.plan_node(query, &needed)?;
+        let mut fragment =
+            planner.gather(Planner::project_columns(fragment, &query.columns), &needed);
+        planner.in_shard_subquery = was_inside;
+        planner.outer_scopes.pop();
+        self.exchanges.append(&mut fragment.exchanges);
+        let explain =
+            planner.explain_node(|| "for each such row:".into(), alloc::vec![fragment.explain]);
+        planner.subplans.push(explain);
+        let outer_columns =
+            (0..self.columns.len()).filter(|pos| referenced.contains(self.columns[*pos]));
+        Ok(SubPlan::Correlated(fragment.step.into(), outer_columns.collect()))
+    }
+
+    fn replace_subtree(&mut self, part: &PlanExpr) -> Option<PhysicalExpr> {
+        self.is_set |= matches!(part, Expr::InSubquery(..));
+        None
+    }
+}
+
+impl Planner<'_> {
+    pub(super) fn compile_exprs(
+        &mut self,
+        exprs: &[PlanExpr],
+        columns: &[ColumnId],
+        on_shards: bool,
+        exchanges: &mut Vec<Exchange>,
+    ) -> SqlResult<Vec<PhysicalExpr>> {
+        let mut compiled = Vec::with_capacity(exprs.len());
+        for expr in exprs {
+            compiled.push(self.compile_expr(expr, columns, on_shards, exchanges)?);
+        }
+        Ok(compiled)
+    }
+
+    pub(super) fn compile_expr(
+        &mut self,
+        expr: &PlanExpr,
+        columns: &[ColumnId],
+        on_shards: bool,
+        exchanges: &mut Vec<Exchange>,
+    ) -> SqlResult<PhysicalExpr> {
+        expr.rewrite(&mut ExprCompiler {
+            planner: self,
+            columns,
+            on_shards,
+            exchanges,
+            is_set: false,
+        })
+    }
+
+    pub(super) fn compile_for(
+        &mut self,
+        expr: &PlanExpr,
+        fragment: &mut Fragment,
+    ) -> SqlResult<PhysicalExpr> {
+        let on_shards = self.in_shard_subquery
+            || matches!(fragment.location, Location::Replicated | Location::Shards(..));
+        // Subqueries and outer references pin the fragment to the gateway.
+        if fragment.location == Location::Anywhere
+            && !on_shards
+            && self.has_subquery_or_outer_ref(expr)
+        {
+            fragment.location = Location::Gateway;
+        }
+        let columns = core::mem::take(&mut fragment.columns);
+        let compiled = self.compile_expr(expr, &columns, on_shards, &mut fragment.exchanges);
+        fragment.columns = columns;
+        compiled
+    }
+
+    pub(super) fn has_subquery_or_outer_ref(&self, expr: &PlanExpr) -> bool {
+        let has_outer_ref = || {
+            let referenced = ColumnSet::from_expr(expr);
+            self.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns))
+        };
+        crate::optimizer::has_subquery(expr) || !self.outer_scopes.is_empty() && has_outer_ref()
+    }
+
+    /// Adds a gateway stage for `query` and returns its index.
+    fn plan_uncorrelated(&mut self, query: &LogicalPlan, is_set: bool) -> SqlResult<usize> {
+        let outer_scopes = core::mem::take(&mut self.outer_scopes);
+        let was_inside = core::mem::replace(&mut self.in_shard_subquery, false);
+        let needed = ColumnSet::from_columns(&query.columns);
+        let fragment = self.plan_node(query, &needed)?;
+        let fragment = self.gather(Self::project_columns(fragment, &query.columns), &needed);
+        self.outer_scopes = outer_scopes;
+        self.in_shard_subquery = was_inside;
+        let explain =
+            self.explain_node(|| "once, before the rest:".into(), alloc::vec![fragment.explain]);
+        self.subplans.push(explain);
+        self.stages.push(Stage { kind: StageKind::Local(fragment.step), is_set });
+        Ok(self.stages.len() - 1)
+    }
+
+    pub(super) fn can_evaluate_at(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
+        if self.in_shard_subquery
+            || matches!(fragment.location, Location::Gateway | Location::Anywhere)
+        {
+            return true;
+        }
+        // The outer rows are at the gateway.
+        let referenced = ColumnSet::from_expr(expr);
+        if self.outer_scopes.iter().any(|it| referenced.contains_any(&it.columns)) {
+            return false;
+        }
+        self.are_correlated_subqueries_local(expr, fragment)
+    }
+
+    fn are_correlated_subqueries_local(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
+        let mut is_local = true;
+        if let Some(query) = expr.subquery()
+            && ColumnSet::from_plan(query).contains_any(&fragment.columns)
+        {
+            is_local = self.is_subquery_local(query, &[], fragment);
+        }
+        expr.for_each_child(&mut |part| {
+            is_local = is_local && self.are_correlated_subqueries_local(part, fragment)
+        });
+        is_local
+    }
+
+    /// Whether the outer row's shard has all rows that `query` reads.
+    fn is_subquery_local(
+        &self,
+        query: &LogicalPlan,
+        conditions: &[PlanExpr],
+        fragment: &Fragment,
+    ) -> bool {
+        let mut is_local = true;
+        match &query.operation {
+            LogicalOp::Scan(table) => {
+                let rule = &table.sharding.rule;
+                if self.shards == 1 || *rule == crate::shard::ShardingRule::Reference {
+                    return true;
+                }
+                let Location::Shards(shards, partitioning) = &fragment.location else {
+                    return false;
+                };
+                let key = table.sharding.key(&query.columns);
+                if let (1, Some(found)) =
+                    (shards.len(), prune_shards(rule, &key, self.shards, conditions))
+                {
+                    return found == *shards;
+                }
+                let mut pairs = Vec::new();
+                for condition in conditions {
+                    if let Expr::Compare(Comparison::Equal, operands) = condition {
+                        pairs.push((&operands.0, &operands.1));
+                        pairs.push((&operands.1, &operands.0));
+                    }
+                }
+                return partitioning.as_ref().is_some_and(|partitioning| {
+                    partitioning.is_colocated_with(&Partitioning::new(rule, key), &pairs)
+                });
+            }
+            LogicalOp::Filter(input, conditions) => {
+                is_local = self.is_subquery_local(input, conditions, fragment);
+            }
+            _ => {
+                query.for_each_input(&mut |input| {
+                    is_local = is_local && self.is_subquery_local(input, &[], fragment)
+                });
+            }
+        }
+        // Nested subqueries must be local too.
+        query.for_each_expr(&mut |it| {
+            is_local = is_local && self.are_all_subqueries_local(it, fragment)
+        });
+        is_local
+    }
+
+    fn are_all_subqueries_local(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
+        let mut is_local =
+            expr.subquery().is_none_or(|query| self.is_subquery_local(query, &[], fragment));
+        expr.for_each_child(&mut |part| {
+            is_local = is_local && self.are_all_subqueries_local(part, fragment)
+        });
+        is_local
+    }
+}

@@ -1,0 +1,65 @@
+//! Network cost model.
+
+use super::Planner;
+use crate::plan::{ColumnId, ColumnSet};
+use crate::value::Type;
+use alloc::format;
+use alloc::string::String;
+
+/// Estimated traffic between gateway and shards. `bytes` counts row data only.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Cost {
+    rows: u64,
+    pub(super) bytes: u64,
+    messages: u64,
+    pub(super) rounds: u64,
+}
+
+impl Cost {
+    pub(super) fn gathered_from(self, shards: usize) -> Self {
+        Self { messages: 2 * shards as u64, rounds: 1, ..self }
+    }
+
+    pub(super) fn times(self, copies: usize) -> Self {
+        let times = |it: u64| it.saturating_mul(copies as u64);
+        Self { rows: times(self.rows), bytes: times(self.bytes), ..self }
+    }
+
+    pub(super) fn in_parallel(self, other: Self) -> Self {
+        Self { rounds: self.rounds.max(other.rounds), ..self.then(other) }
+    }
+
+    /// Sequential composition.
+    pub(super) fn then(self, other: Self) -> Self {
+        Self {
+            rows: self.rows.saturating_add(other.rows),
+            bytes: self.bytes.saturating_add(other.bytes),
+            messages: self.messages + other.messages,
+            rounds: self.rounds + other.rounds,
+        }
+    }
+
+    pub(super) fn describe(self) -> String {
+        let Self { rows, bytes, messages, rounds } = self;
+        format!("{rows} rows ({bytes} bytes, {messages} messages, {rounds} rounds)")
+    }
+}
+
+impl Planner<'_> {
+    pub(super) fn transfer_cost(
+        &self,
+        rows: u64,
+        columns: &[ColumnId],
+        required: &ColumnSet,
+    ) -> Cost {
+        let bytes =
+            |id: &ColumnId| match self.column_info.get(*id as usize).and_then(|it| it.data_type) {
+                _ if !required.contains(*id) => 0,
+                Some(Type::Text | Type::Bytes) => 20,
+                Some(Type::Uuid) => 40,
+                _ => 8,
+            };
+        let width = 4 + columns.iter().map(bytes).sum::<u64>();
+        Cost { rows, bytes: rows.saturating_mul(width), ..Cost::default() }
+    }
+}

@@ -1,0 +1,35 @@
+//! The EXPLAIN tree.
+
+use super::JoinStrategy;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ExplainNode {
+    pub text: String,
+    pub children: Vec<Self>,
+    /// The remote stage that produces these rows.
+    pub stage: Option<usize>,
+    pub estimated_rows: u64,
+    /// For a rejected alternative, the strategy that would force it.
+    pub rejected: Option<JoinStrategy>,
+}
+
+impl ExplainNode {
+    /// Renders the tree as indented lines.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        self.write(0, &mut lines);
+        lines
+    }
+
+    fn write(&self, depth: usize, lines: &mut Vec<String>) {
+        let child_depth = if self.text.is_empty() { depth } else { depth + 1 };
+        if !self.text.is_empty() {
+            lines.push(format!("{}{}", "  ".repeat(depth.min(40)), self.text));
+        }
+        self.children.iter().for_each(|it| it.write(child_depth, lines));
+    }
+}

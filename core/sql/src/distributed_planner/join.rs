@@ -1,0 +1,555 @@
+//! Distributed joins: co-located where possible, otherwise the cheapest of gather, broadcast and
+//! repartition. All exchanges pass through the gateway.
+
+use super::cost::Cost;
+use super::join_order::equi_key;
+use super::partitioning::EquiKeys;
+use super::{Exchange, Fragment, Location, Partitioning, Planner, Stage, StageKind};
+use crate::error::SqlResult;
+use crate::executor::{HashJoin, JoinType, PhysicalPlan};
+use crate::plan::{ColumnId, ColumnSet, Expr, OuterJoin, PlanExpr, format_expr};
+use crate::shard::{Sharding, ShardingRule};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum JoinMovement {
+    Gather,
+    BroadcastRight,
+    BroadcastLeft,
+    RepartitionRight,
+    RepartitionLeft,
+    /// Hash-partitions the left and right input on these columns.
+    RepartitionBoth(ColumnId, ColumnId),
+}
+
+/// A kind of join that a session can force: `SET join_strategy = broadcast`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinStrategy {
+    /// Both sides go to the gateway.
+    Gateway,
+    /// One side goes to all shards of the other.
+    Broadcast,
+    /// Each row of one side goes to the shard of its partners.
+    Repartition,
+    /// Each row of both sides goes to a shard by the key.
+    DualRepartition,
+    /// One side is sent, and the other looks its keys up in an index.
+    Lookup,
+}
+
+impl JoinStrategy {
+    pub const ALL: [(&'static str, Option<Self>); 6] = [
+        ("auto", None),
+        ("gateway", Some(Self::Gateway)),
+        ("broadcast", Some(Self::Broadcast)),
+        ("repartition", Some(Self::Repartition)),
+        ("dual_repartition", Some(Self::DualRepartition)),
+        ("lookup", Some(Self::Lookup)),
+    ];
+}
+
+/// Cost of one index lookup, in sequentially scanned rows.
+const LOOKUP_COST: u64 = 16;
+
+impl JoinMovement {
+    fn strategy(self) -> JoinStrategy {
+        match self {
+            Self::Gather => JoinStrategy::Gateway,
+            Self::BroadcastRight | Self::BroadcastLeft => JoinStrategy::Broadcast,
+            Self::RepartitionRight | Self::RepartitionLeft => JoinStrategy::Repartition,
+            Self::RepartitionBoth(..) => JoinStrategy::DualRepartition,
+        }
+    }
+
+    fn description(self) -> &'static str {
+        match self {
+            Self::Gather => "join at the gateway",
+            Self::BroadcastRight => "send the right side to every shard",
+            Self::BroadcastLeft => "send the left side to every shard",
+            Self::RepartitionRight => "send each row of the right side to its partners' shard",
+            Self::RepartitionLeft => "send each row of the left side to its partners' shard",
+            Self::RepartitionBoth(..) => "send each row of both sides to a shard by the key",
+        }
+    }
+}
+
+impl Planner<'_> {
+    pub(super) fn outer(
+        &mut self,
+        outer: &OuterJoin,
+        needed: &ColumnSet,
+        max_output_rows: u64,
+    ) -> SqlResult<Fragment> {
+        let required = Self::required_columns(needed, &outer.on);
+        let left = self.plan_node(&outer.left, &required)?;
+        let right = self.plan_node(&outer.right, &required)?;
+        let join_type = if outer.full { JoinType::Full } else { JoinType::Left };
+        self.plan_join(
+            left,
+            right,
+            &outer.on.iter().collect::<Vec<_>>(),
+            join_type,
+            needed,
+            max_output_rows,
+        )
+    }
+
+    /// `max_output_rows` caps the rows that would reach the gateway if the join ran on shards.
+    pub(super) fn plan_join(
+        &mut self,
+        mut left: Fragment,
+        mut right: Fragment,
+        on: &[&PlanExpr],
+        join_type: JoinType,
+        needed: &ColumnSet,
+        max_output_rows: u64,
+    ) -> SqlResult<Fragment> {
+        let required = Self::required_columns(needed, on.iter().copied());
+        let mut equi_keys: EquiKeys<'_> =
+            on.iter().filter_map(|it| equi_key(it, &left, &right)).collect();
+        let rows = self.estimate_join_output(&left, &right, on, join_type);
+        let mut choices = Vec::new();
+        let location = match self.colocation(&left, &right, &equi_keys, join_type) {
+            Some(location) if self.can_join_at(&left, &right, &location, on) => location,
+            _ => {
+                let load = [
+                    self.transfer_cost(left.rows, &left.columns, &required),
+                    self.transfer_cost(right.rows, &right.columns, &required),
+                    self.transfer_cost(
+                        rows.min(max_output_rows),
+                        &[&left.columns[..], &right.columns].concat(),
+                        needed,
+                    ),
+                ];
+                let movement = self.choose_movement(
+                    &left,
+                    &right,
+                    &equi_keys,
+                    join_type,
+                    load,
+                    on,
+                    &mut choices,
+                );
+                let lookup = self.choose_lookup(&left, &right, &equi_keys, join_type, movement);
+                (left, right) = self.move_inputs(left, right, &equi_keys, movement, &required);
+                match (lookup, movement) {
+                    (Some(by), JoinMovement::BroadcastLeft | JoinMovement::RepartitionLeft) => {
+                        self.use_lookup_scan(&mut right, &left, by);
+                    }
+                    (Some(by), _) => self.use_lookup_scan(&mut left, &right, by),
+                    (None, _) => {}
+                }
+                self.colocation(&left, &right, &equi_keys, join_type).unwrap_or(Location::Gateway)
+            }
+        };
+        let text = || self.describe_join(&location, on, join_type, rows);
+        let mut children =
+            vec![core::mem::take(&mut left.explain), core::mem::take(&mut right.explain)];
+        children.append(&mut choices);
+        let explain = self.explain_node(text, children);
+        // The right input is the build side, so make it the smaller one.
+        if join_type == JoinType::Inner && !equi_keys.is_empty() && left.rows < right.rows {
+            core::mem::swap(&mut left, &mut right);
+            equi_keys.iter_mut().for_each(|(one, other)| core::mem::swap(one, other));
+        }
+        let columns: Vec<u32> = left.columns.iter().chain(&right.columns).copied().collect();
+        let mut exchanges = core::mem::take(&mut left.exchanges);
+        exchanges.append(&mut right.exchanges);
+        let on_shards = self.in_shard_subquery
+            || matches!(location, Location::Replicated | Location::Shards(..));
+        let mut keys = Vec::with_capacity(equi_keys.len());
+        for (one, other) in &equi_keys {
+            let one = self.compile_expr(one, &left.columns, on_shards, &mut exchanges)?;
+            keys.push((one, self.compile_expr(other, &right.columns, on_shards, &mut exchanges)?));
+        }
+        let mut residual = Vec::new();
+        for condition in on.iter().filter(|it| equi_key(it, &left, &right).is_none()) {
+            residual.push(self.compile_expr(condition, &columns, on_shards, &mut exchanges)?);
+        }
+        let join = HashJoin {
+            left_width: left.columns.len(),
+            right_width: right.columns.len(),
+            left: left.step,
+            right: right.step,
+            keys,
+            on: residual,
+            join_type,
+        };
+        Ok(Fragment {
+            step: PhysicalPlan::Join(join.into()),
+            columns,
+            location,
+            rows,
+            exchanges,
+            explain,
+        })
+    }
+
+    /// Index and key column for a lookup join, if one is possible and either cheaper or forced.
+    fn choose_lookup(
+        &self,
+        left: &Fragment,
+        right: &Fragment,
+        equi_keys: &EquiKeys<'_>,
+        join_type: JoinType,
+        movement: JoinMovement,
+    ) -> Option<(usize, ColumnId)> {
+        // The preserved side of an outer join needs a full scan.
+        let (sent, stationary, found) = match (movement, join_type) {
+            (
+                JoinMovement::BroadcastLeft | JoinMovement::RepartitionLeft,
+                JoinType::Inner | JoinType::Left,
+            ) => {
+                (left, right, equi_keys.iter().find_map(|it| self.lookup_index(right, it.1, it.0)))
+            }
+            (JoinMovement::BroadcastRight | JoinMovement::RepartitionRight, JoinType::Inner) => {
+                (right, left, equi_keys.iter().find_map(|it| self.lookup_index(left, it.0, it.1)))
+            }
+            _ => return None,
+        };
+        let is_cheaper = sent.rows < stationary.rows / LOOKUP_COST;
+        found.filter(|_| self.forced_join.map_or(is_cheaper, |it| it == JoinStrategy::Lookup))
+    }
+
+    fn describe_join(
+        &self,
+        location: &Location,
+        on: &[&PlanExpr],
+        join_type: JoinType,
+        rows: u64,
+    ) -> String {
+        let kind = match join_type {
+            JoinType::Inner => "join",
+            JoinType::Left => "left join",
+            JoinType::Full => "full join",
+        };
+        let location = match location {
+            Location::Gateway | Location::Anywhere => "at the gateway",
+            Location::Replicated => "on one shard, which has all",
+            Location::Shards(shards, _) if shards.len() < 2 => "on one shard",
+            Location::Shards(..) => "on each shard",
+        };
+        let on: Vec<String> = on.iter().map(|it| format_expr(it, self.column_info)).collect();
+        let on = if on.is_empty() {
+            "of all with all".into()
+        } else {
+            format!("on {}", on.join(" AND "))
+        };
+        format!("{kind} {location} {on}, about {rows} rows")
+    }
+
+    fn estimate_join_output(
+        &self,
+        left: &Fragment,
+        right: &Fragment,
+        on: &[&PlanExpr],
+        join_type: JoinType,
+    ) -> u64 {
+        let mut rows = left.rows.saturating_mul(right.rows);
+        // Only the most selective predicate counts in full; the others are often correlated.
+        for condition in on {
+            rows = rows.min(self.estimate_join_rows(left.rows, right.rows, condition));
+        }
+        rows = on.iter().skip(1).fold(rows, |rows, _| rows / 3);
+        // Leave headroom for cost arithmetic.
+        let rows = rows.min(1 << 40);
+        match join_type {
+            JoinType::Inner => rows.max(1),
+            JoinType::Left => rows.max(left.rows),
+            JoinType::Full => rows.max(left.rows).max(right.rows),
+        }
+    }
+
+    /// Where the inputs can be joined without moving either.
+    fn colocation(
+        &self,
+        left: &Fragment,
+        right: &Fragment,
+        equi_keys: &EquiKeys<'_>,
+        join_type: JoinType,
+    ) -> Option<Location> {
+        match (&left.location, &right.location) {
+            (Location::Anywhere, Location::Anywhere) => Some(Location::Anywhere),
+            (Location::Gateway | Location::Anywhere, Location::Gateway | Location::Anywhere) => {
+                Some(Location::Gateway)
+            }
+            (Location::Gateway, _) | (_, Location::Gateway) => None,
+            (
+                Location::Replicated | Location::Anywhere,
+                Location::Replicated | Location::Anywhere,
+            ) => Some(Location::Replicated),
+            (Location::Shards(shards, by), Location::Replicated | Location::Anywhere) => {
+                // Only a single shard can tell which replicated rows are unmatched.
+                let by = if join_type == JoinType::Full { None } else { by.clone() };
+                (join_type != JoinType::Full || shards.len() < 2)
+                    .then(|| Location::Shards(shards.clone(), by))
+            }
+            (Location::Replicated | Location::Anywhere, Location::Shards(shards, by)) => {
+                let by = if join_type == JoinType::Inner { by.clone() } else { None };
+                (join_type == JoinType::Inner || shards.len() < 2)
+                    .then(|| Location::Shards(shards.clone(), by))
+            }
+            (Location::Shards(one, by), Location::Shards(other, other_by)) => {
+                if one.len() == 1 && one == other {
+                    return Some(Location::Shards(one.clone(), None));
+                }
+                let (by, other_by) = (by.as_ref()?, other_by.as_ref()?);
+                if !by.is_colocated_with(other_by, equi_keys) {
+                    return None;
+                }
+                let mut by = by.clone();
+                let mut shards = one.clone();
+                match join_type {
+                    JoinType::Inner => {
+                        by.columns.extend(&other_by.columns);
+                        shards.retain(|it| other.contains(it));
+                        // The result is empty, and any shard can produce it.
+                        if shards.is_empty() {
+                            shards.extend(one.first());
+                        }
+                    }
+                    JoinType::Left => {}
+                    JoinType::Full => {
+                        for shard in other {
+                            if let Err(pos) = shards.binary_search(shard) {
+                                shards.insert(pos, *shard);
+                            }
+                        }
+                    }
+                }
+                let by = (join_type != JoinType::Full).then_some(by);
+                Some(Location::Shards(shards, by))
+            }
+        }
+    }
+
+    fn can_join_at(
+        &self,
+        left: &Fragment,
+        right: &Fragment,
+        location: &Location,
+        on: &[&PlanExpr],
+    ) -> bool {
+        if matches!(location, Location::Gateway) || self.in_shard_subquery {
+            return true;
+        }
+        let needs_context = on.iter().any(|it| self.has_subquery_or_outer_ref(it));
+        let columns = left.columns.iter().chain(&right.columns).copied().collect();
+        let both = Fragment {
+            step: PhysicalPlan::Values(Vec::new()),
+            columns,
+            location: location.clone(),
+            rows: 0,
+            exchanges: Vec::new(),
+            explain: super::ExplainNode::default(),
+        };
+        // A fragment located `Anywhere` may still move to shards; subqueries and outer references
+        // may not.
+        !(needs_context && *location == Location::Anywhere)
+            && on.iter().all(|it| self.can_evaluate_at(it, &both))
+    }
+
+    /// Minimizes bytes sent, then round trips. Records rejected candidates for EXPLAIN.
+    #[expect(clippy::too_many_arguments, reason = "all of it decides")]
+    fn choose_movement(
+        &self,
+        left: &Fragment,
+        right: &Fragment,
+        equi_keys: &EquiKeys<'_>,
+        join_type: JoinType,
+        [left_size, right_size, joined]: [Cost; 3],
+        on: &[&PlanExpr],
+        explanations: &mut Vec<super::ExplainNode>,
+    ) -> JoinMovement {
+        let gather_cost = |side: &Fragment, load: Cost| match &side.location {
+            Location::Gateway | Location::Anywhere => Cost::default(),
+            Location::Replicated => load.gathered_from(1),
+            Location::Shards(shards, _) => load.gathered_from(shards.len()),
+        };
+        let (from_left, from_right) =
+            (gather_cost(left, left_size), gather_cost(right, right_size));
+        let mut candidates = vec![(JoinMovement::Gather, from_left.in_parallel(from_right))];
+        // Exchanged rows travel with the join request.
+        let then = |first: Cost, sent: Cost, copies: usize, shards: usize| {
+            first.then(sent.times(copies).in_parallel(joined.gathered_from(shards)))
+        };
+        // In a correlated subquery, gateway rows may depend on the outer row.
+        let is_movable = |side: &Fragment| {
+            self.outer_scopes.is_empty()
+                || matches!(side.location, Location::Replicated | Location::Shards(..))
+        };
+        let is_plain = !on.iter().any(|it| self.has_subquery_or_outer_ref(it));
+        let can_repartition = |by: &Option<Partitioning>| {
+            by.as_ref().is_some_and(|by| by.matching_partitioning(equi_keys).is_some())
+        };
+        if let (Location::Shards(shards, by), true) =
+            (&left.location, is_plain && is_movable(right))
+        {
+            if join_type != JoinType::Full {
+                candidates.push((
+                    JoinMovement::BroadcastRight,
+                    then(from_right, right_size, shards.len(), shards.len()),
+                ));
+            }
+            // Preserved rows would be lost if routed to a pruned shard.
+            let is_all = shards.len() == self.shards || join_type != JoinType::Full;
+            if is_all && can_repartition(by) {
+                candidates.push((
+                    JoinMovement::RepartitionRight,
+                    then(from_right, right_size, 1, shards.len()),
+                ));
+            }
+        }
+        if let (Location::Shards(shards, by), true) =
+            (&right.location, is_plain && is_movable(left))
+        {
+            if join_type == JoinType::Inner {
+                candidates.push((
+                    JoinMovement::BroadcastLeft,
+                    then(from_left, left_size, shards.len(), shards.len()),
+                ));
+            }
+            let is_all = shards.len() == self.shards || join_type == JoinType::Inner;
+            if is_all && can_repartition(by) {
+                candidates.push((
+                    JoinMovement::RepartitionLeft,
+                    then(from_left, left_size, 1, shards.len()),
+                ));
+            }
+        }
+        let both = equi_keys.iter().find_map(|pair| match pair {
+            (Expr::Column(one), Expr::Column(other)) => {
+                Some(JoinMovement::RepartitionBoth(*one, *other))
+            }
+            _ => None,
+        });
+        if let (Some(movement), true) =
+            (both, is_plain && self.shards > 1 && is_movable(left) && is_movable(right))
+        {
+            let cost = then(
+                from_left.in_parallel(from_right),
+                left_size.in_parallel(right_size),
+                1,
+                self.shards,
+            );
+            candidates.push((movement, cost));
+        }
+        let is_forced = |movement: JoinMovement| match self.forced_join {
+            Some(JoinStrategy::Lookup) => {
+                self.choose_lookup(left, right, equi_keys, join_type, movement).is_some()
+            }
+            forced => forced == Some(movement.strategy()),
+        };
+        let best = candidates
+            .iter()
+            .min_by_key(|(movement, cost)| (!is_forced(*movement), cost.bytes, cost.rounds));
+        let best = best.copied().unwrap_or((JoinMovement::Gather, Cost::default()));
+        if self.explains {
+            if self.forced_join.is_some() {
+                let verdict =
+                    if is_forced(best.0) { "forces" } else { "does not fit this join, so" };
+                explanations.push(self.explain_node(
+                    || format!("join_strategy {verdict}: {}", best.0.description()),
+                    Vec::new(),
+                ));
+            }
+            let others = candidates.iter().filter(|(movement, _)| *movement != best.0);
+            let line = |(movement, cost): &(JoinMovement, Cost)| super::ExplainNode {
+                rejected: Some(movement.strategy()),
+                estimated_rows: 0,
+                stage: None,
+                text: format!(
+                    "not: {}: about {} would travel, not {} bytes",
+                    movement.description(),
+                    cost.describe(),
+                    best.1.bytes
+                ),
+                children: Vec::new(),
+            };
+            explanations.extend(others.map(line));
+        }
+        best.0
+    }
+
+    fn move_inputs(
+        &mut self,
+        left: Fragment,
+        right: Fragment,
+        equi_keys: &EquiKeys<'_>,
+        movement: JoinMovement,
+        required: &ColumnSet,
+    ) -> (Fragment, Fragment) {
+        let everywhere = || (0..self.shards).collect::<Vec<_>>();
+        match movement {
+            JoinMovement::Gather => (self.gather(left, required), self.gather(right, required)),
+            JoinMovement::BroadcastRight => {
+                let right = self.gather(right, required);
+                (left, self.add_exchange(right, None))
+            }
+            JoinMovement::BroadcastLeft => {
+                let left = self.gather(left, required);
+                (self.add_exchange(left, None), right)
+            }
+            JoinMovement::RepartitionRight => {
+                let Location::Shards(shards, Some(by)) = &left.location else {
+                    return (left, right);
+                };
+                let split = by.matching_partitioning(equi_keys).map(|by| (by, shards.clone()));
+                let right = self.gather(right, required);
+                (left, self.add_exchange(right, split))
+            }
+            JoinMovement::RepartitionLeft => {
+                let Location::Shards(shards, Some(by)) = &right.location else {
+                    return (left, right);
+                };
+                let split = by.matching_partitioning(equi_keys).map(|by| (by, shards.clone()));
+                let left = self.gather(left, required);
+                (self.add_exchange(left, split), right)
+            }
+            JoinMovement::RepartitionBoth(one, other) => {
+                let shards = everywhere();
+                let (left, right) = (self.gather(left, required), self.gather(right, required));
+                let split =
+                    |key| Some((Partitioning::new(&ShardingRule::Hash, vec![key]), shards.clone()));
+                let left = self.add_exchange(left, split(one));
+                (left, self.add_exchange(right, split(other)))
+            }
+        }
+    }
+
+    /// Broadcasts gateway rows, or repartitions them if `split` is set.
+    fn add_exchange(
+        &mut self,
+        rows: Fragment,
+        split: Option<(Partitioning, Vec<usize>)>,
+    ) -> Fragment {
+        let stage = match rows.step {
+            PhysicalPlan::StageOutput(stage) => stage,
+            // Materialize the rows as a stage first.
+            step => {
+                self.stages.push(Stage { kind: StageKind::Local(step), is_set: false });
+                self.stages.len() - 1
+            }
+        };
+        let (location, split, text) = match split {
+            None => (Location::Replicated, None, "send all of them to each shard"),
+            Some((by, shards)) => {
+                let pos = |id| rows.columns.iter().position(|it| it == id).unwrap_or(0);
+                let columns = by.columns.iter().map(pos).collect();
+                let split = (Sharding { columns, rule: by.rule.clone() }, self.shards);
+                (Location::Shards(shards, Some(by)), Some(split), "send each of them to one shard")
+            }
+        };
+        let explain = self.explain_node(|| text.into(), vec![rows.explain]);
+        Fragment {
+            step: PhysicalPlan::StageOutput(stage),
+            location,
+            exchanges: vec![Exchange { stage, repartition: split }],
+            explain,
+            ..rows
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! Greedy left-deep join ordering, starting from the smallest input.
+
+use super::{Fragment, Planner};
+use crate::error::SqlResult;
+use crate::executor::JoinType;
+use crate::operator::Comparison;
+use crate::plan::{ColumnSet, Expr, LogicalPlan, PlanExpr};
+use alloc::vec::Vec;
+
+struct JoinPredicate<'e> {
+    condition: &'e PlanExpr,
+    input_mask: u128,
+    is_equality: bool,
+}
+
+impl Planner<'_> {
+    pub(super) fn plan_inner_join(
+        &mut self,
+        inputs: &[LogicalPlan],
+        on: &[PlanExpr],
+        needed: &ColumnSet,
+        max_output_rows: u64,
+    ) -> SqlResult<Fragment> {
+        let sources = self.plan_join_inputs(inputs, &Self::required_columns(needed, on))?;
+        self.join_greedily(sources, inputs, on, needed, max_output_rows)
+    }
+
+    /// Pairs each planned input with its bit in `input_mask`.
+    pub(super) fn plan_join_inputs(
+        &mut self,
+        inputs: &[LogicalPlan],
+        required: &ColumnSet,
+    ) -> SqlResult<Vec<(u128, Fragment)>> {
+        let mut sources = Vec::with_capacity(inputs.len());
+        for (pos, input) in inputs.iter().enumerate() {
+            sources.push((1_u128 << pos, self.plan_node(input, required)?));
+        }
+        Ok(sources)
+    }
+
+    pub(super) fn join_greedily(
+        &mut self,
+        mut sources: Vec<(u128, Fragment)>,
+        inputs: &[LogicalPlan],
+        on: &[PlanExpr],
+        needed: &ColumnSet,
+        max_output_rows: u64,
+    ) -> SqlResult<Fragment> {
+        let required = Self::required_columns(needed, on);
+        let mut predicates: Vec<JoinPredicate<'_>> =
+            on.iter().map(|it| join_predicate(it, inputs)).collect();
+        let smallest = (0..sources.len()).min_by_key(|pos| sources[*pos].1.rows).unwrap_or(0);
+        let (mut joined, mut result) = sources.remove(smallest);
+        while !sources.is_empty() {
+            let next = self.choose_next_input(&sources, joined, result.rows, &predicates);
+            let (bit, source) = sources.remove(next);
+            joined |= bit;
+            let (ready, later): (Vec<_>, Vec<_>) = predicates
+                .into_iter()
+                .partition(|it| it.input_mask & !joined == 0 && it.input_mask != 0);
+            predicates = later;
+            let conditions: Vec<&PlanExpr> = ready.iter().map(|it| it.condition).collect();
+            // Keep the columns of pending predicates.
+            let mut retained = needed.clone();
+            predicates.iter().for_each(|it| retained.add_expr(it.condition));
+            let max_output_rows = if sources.is_empty() { max_output_rows } else { u64::MAX };
+            result = self.plan_join(
+                result,
+                source,
+                &conditions,
+                JoinType::Inner,
+                &retained,
+                max_output_rows,
+            )?;
+        }
+        if predicates.is_empty() {
+            return Ok(result);
+        }
+        self.add_filter(result, predicates.iter().map(|it| it.condition).collect(), &required)
+    }
+
+    /// Prefers inputs connected by an equality, then the smallest estimated result.
+    fn choose_next_input(
+        &self,
+        sources: &[(u128, Fragment)],
+        joined: u128,
+        rows: u64,
+        predicates: &[JoinPredicate<'_>],
+    ) -> usize {
+        let rank = |pos: &usize| {
+            let (bit, source) = &sources[*pos];
+            let linked = predicates.iter().filter(|it| {
+                it.is_equality
+                    && it.input_mask & bit != 0
+                    && it.input_mask & joined != 0
+                    && it.input_mask & !(joined | bit) == 0
+            });
+            match linked
+                .map(|join_predicate| {
+                    self.estimate_join_rows(rows, source.rows, join_predicate.condition)
+                })
+                .min()
+            {
+                Some(rows) => (false, rows),
+                None => (true, rows.saturating_mul(source.rows)),
+            }
+        };
+        (0..sources.len()).min_by_key(rank).unwrap_or(0)
+    }
+
+    pub(super) fn estimate_join_rows(&self, left: u64, right: u64, condition: &PlanExpr) -> u64 {
+        let pairs = left.saturating_mul(right);
+        let Expr::Compare(Comparison::Equal, operands) = condition else { return pairs / 3 };
+        let distinct_count = |expr: &PlanExpr, rows: u64| match expr {
+            Expr::Column(id) => self.estimate_distinct(*id, rows),
+            _ => (rows / 10).max(1),
+        };
+        pairs / distinct_count(&operands.0, left).max(distinct_count(&operands.1, right)).max(1)
+    }
+}
+
+fn join_predicate<'e>(condition: &'e PlanExpr, inputs: &[LogicalPlan]) -> JoinPredicate<'e> {
+    let referenced = ColumnSet::from_expr(condition);
+    let mut input_mask = 0_u128;
+    for (pos, input) in inputs.iter().enumerate() {
+        if referenced.contains_any(&input.columns) {
+            input_mask |= 1 << pos;
+        }
+    }
+    let is_equality =
+        matches!(condition, Expr::Compare(Comparison::Equal, _)) && input_mask.count_ones() > 1;
+    JoinPredicate { condition, input_mask, is_equality }
+}
+
+/// Splits an equi-join predicate into its left and right key.
+pub(super) fn equi_key<'e>(
+    condition: &'e PlanExpr,
+    left: &Fragment,
+    right: &Fragment,
+) -> Option<(&'e PlanExpr, &'e PlanExpr)> {
+    let Expr::Compare(Comparison::Equal, operands) = condition else { return None };
+    if crate::optimizer::has_subquery(condition) {
+        return None;
+    }
+    let (one, other) = (ColumnSet::from_expr(&operands.0), ColumnSet::from_expr(&operands.1));
+    let references_only = |ids: &ColumnSet, side: &Fragment, opposite: &Fragment| {
+        ids.contains_any(&side.columns) && !ids.contains_any(&opposite.columns)
+    };
+    if references_only(&one, left, right) && references_only(&other, right, left) {
+        Some((&operands.0, &operands.1))
+    } else if references_only(&one, right, left) && references_only(&other, left, right) {
+        Some((&operands.1, &operands.0))
+    } else {
+        None
+    }
+}

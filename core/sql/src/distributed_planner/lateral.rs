@@ -1,0 +1,112 @@
+//! Planning of LATERAL, DISTINCT ON and `generate_series`.
+
+use super::{Fragment, Location, Planner};
+use crate::error::{SqlError, SqlResult};
+use crate::executor::PhysicalPlan;
+use crate::plan::{
+    ColumnId, ColumnSet, Expr, LateralJoin, LogicalOp, LogicalPlan, PlanExpr, format_expr,
+};
+use crate::value::Value;
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::vec;
+use alloc::vec::Vec;
+
+impl Planner<'_> {
+    /// Runs on shards if all tables of the subquery are co-located with the outer row.
+    pub(super) fn lateral(
+        &mut self,
+        lateral: &LateralJoin,
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let query: PlanExpr = Expr::Exists(Box::new(lateral.right.clone()));
+        let required = Self::required_columns(needed, [&query]);
+        let mut fragment = self.plan_node(&lateral.left, &required)?;
+        if !self.can_evaluate_at(&query, &fragment) {
+            fragment = self.gather(fragment, &required);
+        }
+        let Expr::Exists(right) = self.compile_for(&query, &mut fragment)? else {
+            return Err(SqlError::new("the planner has lost a query for each row"));
+        };
+        let width = lateral.right.columns.len();
+        fragment.columns.extend(&lateral.right.columns);
+        fragment.rows = fragment.rows.saturating_mul(4);
+        let child = core::mem::take(&mut fragment.explain);
+        fragment.explain =
+            self.explain_node(|| "each row with those of its query".into(), vec![child]);
+        fragment.step = PhysicalPlan::Lateral(fragment.step.into(), right, width, lateral.outer);
+        Ok(fragment)
+    }
+
+    pub(super) fn plan_distinct_on(
+        &mut self,
+        input: &LogicalPlan,
+        keys: &[ColumnId],
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let mut required = needed.clone();
+        keys.iter().for_each(|id| required.insert(*id));
+        let (input, order) = match &input.operation {
+            LogicalOp::Sort(inner, order) => (&**inner, &**order),
+            _ => (input, &[][..]),
+        };
+        order.iter().for_each(|key| required.insert(key.column));
+        let mut fragment = self.plan_node(input, &required)?;
+        let is_single_node = fragment.is_single_node();
+        for is_last in [false, true] {
+            // The first pass deduplicates on each shard, to reduce traffic.
+            if is_single_node && !is_last {
+                continue;
+            }
+            if !order.is_empty() {
+                fragment = self.add_sort(fragment, order, None)?;
+            }
+            let pos = |id: &ColumnId| fragment.columns.iter().position(|it| it == id);
+            let Some(positions) = keys.iter().map(pos).collect::<Option<Vec<usize>>>() else {
+                return Err(SqlError::new("the planner has lost a column of DISTINCT ON"));
+            };
+            let child = core::mem::take(&mut fragment.explain);
+            fragment.explain =
+                self.explain_node(|| "the first row of each kind".into(), vec![child]);
+            fragment.step = PhysicalPlan::DistinctOn(fragment.step.into(), positions);
+            if !is_last {
+                fragment = self.gather(fragment, &required);
+            }
+        }
+        Ok(fragment)
+    }
+
+    pub(super) fn plan_series(
+        &mut self,
+        plan: &LogicalPlan,
+        args: &[PlanExpr; 3],
+    ) -> SqlResult<Fragment> {
+        let is_constant = args.iter().all(|it| it.literal().is_some());
+        let rows = match args {
+            [
+                Expr::Literal(Value::Integer(from)),
+                Expr::Literal(Value::Integer(to)),
+                Expr::Literal(Value::Integer(by)),
+            ] => from.abs_diff(*to) / by.unsigned_abs().max(1) + 1,
+            _ => 100,
+        };
+        let text = || {
+            let [from, to, _] = args;
+            format!(
+                "numbers from {} to {}",
+                format_expr(from, self.column_info),
+                format_expr(to, self.column_info)
+            )
+        };
+        let explain = self.explain_node(text, Vec::new());
+        let mut exchanges = Vec::new();
+        let compiled = self.compile_exprs(args, &[], self.in_shard_subquery, &mut exchanges)?;
+        let location = if is_constant || self.in_shard_subquery {
+            Location::Anywhere
+        } else {
+            Location::Gateway
+        };
+        let (step, columns) = (PhysicalPlan::Series(compiled), plan.columns.clone());
+        Ok(Fragment { step, columns, location, rows, exchanges, explain })
+    }
+}

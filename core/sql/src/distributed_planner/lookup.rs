@@ -1,0 +1,171 @@
+//! Batched index lookups, sent only to shards that own a key. Keys come from a global index or the
+//! small side of a join.
+
+use super::scan::implies_index_predicate;
+use super::{DistributedPlan, Exchange, Fragment, Location, Planner, StageKind};
+use crate::catalog::{Index, Table};
+use crate::error::SqlResult;
+use crate::executor::{JoinType, PhysicalPlan};
+use crate::parse::statement::IndexScope;
+use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
+use crate::shard::{AccessPath, Sharding};
+use alloc::format;
+use alloc::vec;
+
+/// Whether `step` yields nothing on a shard that receives no rows of stage `keys`.
+fn is_empty_without_keys(step: &PhysicalPlan, keys: usize) -> bool {
+    match step {
+        PhysicalPlan::Scan(_, AccessPath::Batch { stage, .. }) => *stage == keys,
+        PhysicalPlan::Filter(input, _)
+        | PhysicalPlan::Project(input, _)
+        | PhysicalPlan::Sort(input, ..)
+        | PhysicalPlan::Limit(input, ..)
+        | PhysicalPlan::Distinct(input) => is_empty_without_keys(input, keys),
+        // A scalar aggregate yields a row even for empty input.
+        PhysicalPlan::Aggregate(group) => {
+            (group.mode.is_partial() || !group.keys.is_empty())
+                && is_empty_without_keys(&group.input, keys)
+        }
+        PhysicalPlan::Join(join) if join.join_type != JoinType::Full => {
+            let needs_right =
+                join.join_type == JoinType::Inner || join.left == PhysicalPlan::StageOutput(keys);
+            is_empty_without_keys(&join.left, keys)
+                || needs_right && is_empty_without_keys(&join.right, keys)
+        }
+        _ => false,
+    }
+}
+
+/// Whether an index-only scan suffices. Writes and locking reads need row IDs, and a lagging index
+/// never qualifies.
+fn is_covering(table: &Table, index: &Index, columns: &[ColumnId], needed: &ColumnSet) -> bool {
+    let has = |pos: usize| index.references_column(pos) || table.sharding.columns.contains(&pos);
+    index.scope == IndexScope::Global
+        && !index.included.is_empty()
+        && columns.iter().enumerate().all(|(pos, id)| has(pos) || !needed.contains(*id))
+}
+
+impl Exchange {
+    /// Whether shards that receive no rows can skip `step`.
+    #[must_use]
+    pub fn prunes_shards(&self, step: &PhysicalPlan) -> bool {
+        self.repartition.is_some() && is_empty_without_keys(step, self.stage)
+    }
+}
+
+impl DistributedPlan {
+    /// Whether any stage is an unconditional scatter to all of several shards.
+    #[must_use]
+    pub fn scatters(&self, shard_count: usize) -> bool {
+        self.stages.iter().any(|stage| match &stage.kind {
+            StageKind::Remote { step, shards, exchanges } => {
+                shard_count > 1
+                    && shards.len() == shard_count
+                    && !exchanges.iter().any(|it| it.prunes_shards(step))
+            }
+            StageKind::Local(_) | StageKind::Iterate { .. } => false,
+        })
+    }
+}
+
+impl Planner<'_> {
+    /// Applies if predicates enumerate values for the first column of a global index.
+    pub(super) fn use_global_index(
+        &mut self,
+        table: &Table,
+        conditions: &[PlanExpr],
+        needed: &ColumnSet,
+        scan: &mut Fragment,
+    ) -> SqlResult<()> {
+        let Location::Shards(shards, _) = &scan.location else { return Ok(()) };
+        for (pos, index) in table.indexes.iter().enumerate().filter(|_| shards.len() > 1) {
+            let Some(entries) = &index.backing_table else { continue };
+            let key = scan.columns[index.columns[0]];
+            if !self.has_equality_bounds(key, conditions)
+                || !implies_index_predicate(index, &scan.columns, conditions)
+            {
+                continue;
+            }
+            let mut index_scan = self.plan_scan(entries, &scan.columns, conditions, needed)?;
+            if index_scan.location == Location::Anywhere {
+                continue;
+            }
+            index_scan.rows =
+                conditions.iter().fold(scan.rows, |rows, it| self.estimate_filtered_rows(rows, it));
+            index_scan.explain =
+                self.explain_node(|| format!("read the global index {}", index.name), vec![]);
+            if is_covering(table, index, &scan.columns, needed) {
+                index_scan.explain.text += " alone: it has all columns that are needed";
+                *scan = index_scan;
+                break;
+            }
+            let mut required = table.sharding.key(&scan.columns);
+            required.insert(0, key);
+            let index_scan = self.gather(
+                Self::project_columns(index_scan, &required),
+                &ColumnSet::from_columns(&required),
+            );
+            let stage = self.stages.len() - 1;
+            let (columns, rule) = ((1..required.len()).collect(), table.sharding.rule.clone());
+            let split = Some((Sharding { columns, rule }, self.shards));
+            scan.exchanges.push(Exchange { stage, repartition: split });
+            scan.step = PhysicalPlan::Scan(
+                table.name.clone(),
+                AccessPath::Batch { index: pos, stage, key_positions: vec![0] },
+            );
+            let text = || format!("read {} on the shards that {} names", table.name, index.name);
+            scan.explain = self.explain_node(text, vec![index_scan.explain]);
+            break;
+        }
+        Ok(())
+    }
+
+    /// Finds an index that can replace a full scan; returns it with the column that supplies the
+    /// keys.
+    pub(super) fn lookup_index(
+        &self,
+        side: &Fragment,
+        indexed: &PlanExpr,
+        key: &PlanExpr,
+    ) -> Option<(usize, ColumnId)> {
+        let (Expr::Column(indexed), Expr::Column(key)) = (indexed, key) else { return None };
+        let (table, column, _) = self.column_info.get(*indexed as usize)?.source.as_ref()?;
+        let step = if let PhysicalPlan::Filter(input, _) = &side.step { input } else { &side.step };
+        let is_scan =
+            matches!(step, PhysicalPlan::Scan(name, AccessPath::FullScan) if *name == table.name);
+        let index = table
+            .indexes
+            .iter()
+            .position(|it| it.partial.is_none() && it.columns.first() == Some(column))?;
+        (is_scan && side.columns.get(*column) == Some(indexed)).then_some((index, *key))
+    }
+
+    pub(super) fn use_lookup_scan(
+        &self,
+        side: &mut Fragment,
+        sent: &Fragment,
+        (index, key): (usize, ColumnId),
+    ) {
+        let step = match &mut side.step {
+            PhysicalPlan::Filter(input, _) => input,
+            step => step,
+        };
+        let position = sent.columns.iter().position(|it| *it == key);
+        if let (
+            PhysicalPlan::Scan(table, access),
+            PhysicalPlan::StageOutput(stage),
+            Some(position),
+        ) = (step, &sent.step, position)
+        {
+            *access = AccessPath::Batch { index, stage: *stage, key_positions: vec![position] };
+            let mut explain = &mut side.explain;
+            while !explain.children.is_empty() {
+                explain = &mut explain.children[0];
+            }
+            *explain = self.explain_node(
+                || format!("look up the keys that were sent in an index of {table}"),
+                vec![],
+            );
+        }
+    }
+}

@@ -1,0 +1,419 @@
+//! Turns a logical plan into stages that run on shards and the gateway.
+//!
+//! Operators run where their input is for as long as that is correct; then rows are gathered. The
+//! root operator runs at the gateway.
+
+mod aggregate;
+mod compile;
+mod cost;
+mod eager_aggregate;
+mod explain;
+mod join;
+mod join_order;
+mod lateral;
+mod lookup;
+mod partitioning;
+mod prune;
+mod recursive;
+mod scan;
+mod semi_join;
+mod sort_limit_set;
+mod window;
+
+pub use explain::ExplainNode;
+pub use join::JoinStrategy;
+pub use scan::SEQ_SCAN_MAX_ROWS;
+
+use super::dialect::Dialect;
+use super::error::SqlResult;
+use super::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan, SubqueryProbe};
+use super::plan::{ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use super::shard::Sharding;
+use super::statistics::Statistics;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+use partitioning::Partitioning;
+
+#[derive(Clone, Debug)]
+pub struct DistributedPlan {
+    /// Stages in dependency order.
+    pub stages: Vec<Stage>,
+    /// Runs at the gateway after all stages.
+    pub root: PhysicalPlan,
+    pub explain: ExplainNode,
+}
+
+#[derive(Clone, Debug)]
+pub struct Stage {
+    pub kind: StageKind,
+    /// Whether to hash the first output column for IN.
+    pub is_set: bool,
+}
+
+#[derive(Clone, Debug)]
+pub enum StageKind {
+    /// Runs on shards and gathers the results.
+    Remote { step: Rc<PhysicalPlan>, shards: Vec<usize>, exchanges: Vec<Exchange> },
+    /// Runs at the gateway.
+    Local(PhysicalPlan),
+    /// Repeats the stages after `work_table` until `step` yields no rows. Outputs the rows of all
+    /// iterations.
+    Iterate {
+        step: PhysicalPlan,
+        /// Stage holding the previous iteration's rows; initially the non-recursive term.
+        work_table: usize,
+        /// Stages that run only once.
+        loop_invariant: Vec<usize>,
+        union_all: bool,
+        limit: Option<u64>,
+    },
+}
+
+/// Sends the output of an earlier stage to shards.
+#[derive(Clone, Debug)]
+pub struct Exchange {
+    pub stage: usize,
+    /// Sharding and shard count; `None` broadcasts.
+    pub repartition: Option<(Sharding, usize)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Location {
+    /// Reads no table, or only tables local to the enclosing operator.
+    Anywhere,
+    Gateway,
+    /// Every shard has all rows.
+    Replicated,
+    Shards(Vec<usize>, Option<Partitioning>),
+}
+
+/// A physical subplan and the location of its output.
+#[derive(Clone, Debug)]
+struct Fragment {
+    step: PhysicalPlan,
+    columns: Vec<ColumnId>,
+    location: Location,
+    /// Estimated cardinality.
+    rows: u64,
+    exchanges: Vec<Exchange>,
+    explain: ExplainNode,
+}
+
+/// Layout of a correlated subquery's outer row.
+#[derive(Clone, Debug)]
+struct OuterScope {
+    columns: Vec<ColumnId>,
+}
+
+/// Optional rewrites, applied wherever valid regardless of cost.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Rewrites {
+    /// Turns EXISTS into a join if shards cannot evaluate it locally.
+    pub semi_join: bool,
+    pub eager_aggregate: bool,
+}
+
+#[derive(Debug)]
+pub struct Planner<'p> {
+    pub shards: usize,
+    /// Row counts by table and shard.
+    pub sizes: &'p BTreeMap<String, Vec<u64>>,
+    pub statistics: &'p BTreeMap<String, Statistics>,
+    pub column_info: &'p [ColumnInfo],
+    pub dialect: Dialect,
+    /// Whether to build EXPLAIN output.
+    pub explains: bool,
+    /// Overrides the cost model where applicable.
+    pub forced_join: Option<JoinStrategy>,
+    pub rewrites: Rewrites,
+    stages: Vec<Stage>,
+    subplans: Vec<ExplainNode>,
+    outer_scopes: Vec<OuterScope>,
+    /// Set while planning a correlated subquery that runs entirely on a shard.
+    in_shard_subquery: bool,
+    active_ctes: Vec<recursive::ActiveCte>,
+}
+
+impl<'p> Planner<'p> {
+    #[must_use]
+    pub fn new(
+        shards: usize,
+        (sizes, statistics): (&'p BTreeMap<String, Vec<u64>>, &'p BTreeMap<String, Statistics>),
+        column_info: &'p [ColumnInfo],
+        dialect: Dialect,
+        explains: bool,
+    ) -> Self {
+        Self {
+            shards,
+            sizes,
+            statistics,
+            column_info,
+            dialect,
+            explains,
+            forced_join: None,
+            rewrites: Rewrites::default(),
+            stages: Vec::new(),
+            subplans: Vec::new(),
+            outer_scopes: Vec::new(),
+            in_shard_subquery: false,
+            active_ctes: Vec::new(),
+        }
+    }
+
+    pub fn schedule(mut self, plan: &LogicalPlan) -> SqlResult<DistributedPlan> {
+        let fragment = self.plan_node(plan, &ColumnSet::from_columns(&plan.columns))?;
+        let fragment = Self::project_columns(fragment, &plan.columns);
+        let fragment = self.gather(fragment, &ColumnSet::from_columns(&plan.columns));
+        self.subplans.insert(0, fragment.explain);
+        let explain = ExplainNode { children: self.subplans, ..ExplainNode::default() };
+        Ok(DistributedPlan { stages: self.stages, root: fragment.step, explain })
+    }
+
+    /// Plans an operator. Columns outside `needed` may be dropped.
+    fn plan_node(&mut self, plan: &LogicalPlan, needed: &ColumnSet) -> SqlResult<Fragment> {
+        match &plan.operation {
+            LogicalOp::Values(rows) => self.plan_values(plan, rows),
+            LogicalOp::Scan(table) => self.plan_scan(table, &plan.columns, &[], needed),
+            LogicalOp::Filter(input, conditions) => self.plan_filter(input, conditions, needed),
+            LogicalOp::Project(input, exprs) => self.plan_project(plan, input, exprs, needed),
+            LogicalOp::InnerJoin(inputs, on) => self.plan_inner_join(inputs, on, needed, u64::MAX),
+            LogicalOp::OuterJoin(outer) => self.outer(outer, needed, u64::MAX),
+            LogicalOp::Aggregate(group) => self.group(plan, group),
+            LogicalOp::Window(input, calls) => self.plan_window(plan, input, calls, needed),
+            LogicalOp::Series(parts) => self.plan_series(plan, parts),
+            LogicalOp::DistinctOn(input, keys) => self.plan_distinct_on(input, keys, needed),
+            LogicalOp::Lateral(lateral) => self.lateral(lateral, needed),
+            LogicalOp::Sort(input, keys) => self.plan_sort(input, keys, needed),
+            LogicalOp::Limit(input, skip, count) => self.plan_limit(input, *skip, *count, needed),
+            LogicalOp::Distinct(input) => self.plan_distinct(input),
+            LogicalOp::Set(operator, inputs) => self.plan_set_operation(plan, *operator, inputs),
+            LogicalOp::Recursive(recursive) => self.recursive(plan, recursive),
+            LogicalOp::WorkTable(number) => self.plan_work_table(plan, *number),
+        }
+    }
+
+    fn plan_values(&mut self, plan: &LogicalPlan, rows: &[Vec<PlanExpr>]) -> SqlResult<Fragment> {
+        // Outer references and subqueries pin the location.
+        let mut is_constant = true;
+        for expr in rows.iter().flatten() {
+            is_constant &= expr.literal().is_some()
+                || ColumnSet::from_expr(expr) == ColumnSet::default()
+                    && !super::optimizer::has_subquery(expr);
+        }
+        let mut exchanges = Vec::new();
+        let mut compiled = Vec::with_capacity(rows.len());
+        for row in rows {
+            compiled.push(self.compile_exprs(row, &[], self.in_shard_subquery, &mut exchanges)?);
+        }
+        let location = if is_constant || self.in_shard_subquery {
+            Location::Anywhere
+        } else {
+            Location::Gateway
+        };
+        let explain = self.explain_node(|| format!("{} rows as written", rows.len()), Vec::new());
+        let (step, rows) = (PhysicalPlan::Values(compiled), rows.len() as u64);
+        Ok(Fragment { step, columns: plan.columns.clone(), location, rows, exchanges, explain })
+    }
+
+    fn plan_filter(
+        &mut self,
+        input: &LogicalPlan,
+        conditions: &[PlanExpr],
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let mut required = needed.clone();
+        conditions.iter().for_each(|it| required.add_expr(it));
+        let fragment = match &input.operation {
+            LogicalOp::Scan(table) => {
+                self.plan_scan(table, &input.columns, conditions, &required)?
+            }
+            _ => self.plan_node(input, &required)?,
+        };
+        self.add_filter(fragment, conditions.iter().collect(), &required)
+    }
+
+    /// Evaluates predicates in place where possible, the rest after gathering. `required` must
+    /// include their columns.
+    fn add_filter(
+        &mut self,
+        mut fragment: Fragment,
+        conditions: Vec<&PlanExpr>,
+        required: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let (local, deferred): (Vec<_>, Vec<_>) =
+            conditions.into_iter().partition(|it| self.can_evaluate_at(it, &fragment));
+        for (mut conditions, is_deferred) in [(local, false), (deferred, true)] {
+            if is_deferred && self.rewrites.semi_join && self.outer_scopes.is_empty() {
+                for condition in core::mem::take(&mut conditions) {
+                    match semi_join::SemiJoin::from_predicate(condition, &fragment) {
+                        Some(semi) => fragment = self.semi(fragment, &semi, required)?,
+                        None => conditions.push(condition),
+                    }
+                }
+            }
+            if conditions.is_empty() {
+                continue;
+            }
+            if is_deferred {
+                fragment = self.gather(fragment, required);
+            }
+            let mut compiled = Vec::with_capacity(conditions.len());
+            for condition in &conditions {
+                compiled.push(self.compile_for(condition, &mut fragment)?);
+            }
+            if let Some(probe) = SubqueryProbe::from_predicates(&fragment.step, &compiled) {
+                fragment.step = PhysicalPlan::Probe(probe.into());
+                fragment.explain = self.explain_node(
+                    || "look up in a hash table, built once".into(),
+                    vec![fragment.explain],
+                );
+            }
+            fragment.rows = conditions
+                .iter()
+                .fold(fragment.rows, |rows, it| self.estimate_filtered_rows(rows, it));
+            let text = || {
+                let formatted =
+                    conditions.iter().map(|it| super::plan::format_expr(it, self.column_info));
+                format!("filter {}", formatted.collect::<Vec<_>>().join(" AND "))
+            };
+            let children = core::mem::take(&mut fragment.explain);
+            fragment.explain = self.explain_node(text, vec![children]);
+            fragment.step = PhysicalPlan::Filter(fragment.step.into(), compiled);
+        }
+        Ok(fragment)
+    }
+
+    fn plan_project(
+        &mut self,
+        plan: &LogicalPlan,
+        input: &LogicalPlan,
+        exprs: &[PlanExpr],
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let mut required = ColumnSet::default();
+        let (mut columns, mut retained) = (Vec::new(), Vec::new());
+        for (id, expr) in plan.columns.iter().zip(exprs) {
+            if needed.contains(*id) && !columns.contains(id) {
+                required.add_expr(expr);
+                columns.push(*id);
+                retained.push(expr);
+            }
+        }
+        let mut fragment = self.plan_node(input, &required)?;
+        // Elide an identity projection.
+        if columns.iter().zip(&retained).all(|(id, expr)| **expr == Expr::Column(*id)) {
+            return Ok(fragment);
+        }
+        if !retained.iter().all(|it| self.can_evaluate_at(it, &fragment)) {
+            fragment = self.gather(fragment, &required);
+        }
+        let mut compiled = Vec::with_capacity(retained.len());
+        for expr in &retained {
+            compiled.push(self.compile_for(expr, &mut fragment)?);
+        }
+        fragment.step = PhysicalPlan::Project(fragment.step.into(), compiled);
+        // Pass-through columns preserve the partitioning.
+        if let Location::Shards(_, Some(partitioning)) = &mut fragment.location {
+            partitioning.retain_columns(&|id| retained.contains(&&Expr::Column(id)));
+        }
+        fragment.columns = columns;
+        Ok(fragment)
+    }
+
+    fn project_columns(mut fragment: Fragment, columns: &[ColumnId]) -> Fragment {
+        if fragment.columns == columns {
+            return fragment;
+        }
+        let pos =
+            |id: &ColumnId| fragment.columns.iter().position(|it| it == id).unwrap_or(usize::MAX);
+        let compiled: Vec<PhysicalExpr> =
+            columns.iter().map(|id| Expr::Column(ColumnSlot::Local(pos(id)))).collect();
+        fragment.step = PhysicalPlan::Project(fragment.step.into(), compiled);
+        fragment.columns = columns.to_vec();
+        fragment
+    }
+
+    /// Moves the `needed` columns to the gateway.
+    fn gather(&mut self, mut fragment: Fragment, needed: &ColumnSet) -> Fragment {
+        let shards = match &fragment.location {
+            _ if self.in_shard_subquery => return fragment,
+            Location::Gateway => return fragment,
+            Location::Anywhere => {
+                fragment.location = Location::Gateway;
+                return fragment;
+            }
+            Location::Replicated => vec![0],
+            Location::Shards(shards, _) => shards.clone(),
+        };
+        let retained: Vec<ColumnId> =
+            fragment.columns.iter().copied().filter(|it| needed.contains(*it)).collect();
+        let fragment = Self::project_columns(fragment, &retained);
+        let text = || {
+            if fragment.exchanges.iter().any(|it| it.prunes_shards(&fragment.step)) {
+                return format!(
+                    "gather about {} rows from the shards that get a key",
+                    fragment.rows
+                );
+            }
+            let (some, all) = (shards.len(), self.shards);
+            let which = match some {
+                0 => "no shard".into(),
+                _ if some == all => "all shards".into(),
+                _ => {
+                    let names: Vec<String> =
+                        shards.iter().map(|shard| format!("n{}", shard + 1)).collect();
+                    names.join(", ")
+                }
+            };
+            format!("gather about {} rows from {which} ({some} of {all})", fragment.rows)
+        };
+        let mut explain = self.explain_node(text, vec![fragment.explain]);
+        explain.stage = Some(self.stages.len());
+        explain.estimated_rows = fragment.rows;
+        let kind = StageKind::Remote {
+            step: Rc::new(fragment.step),
+            shards,
+            exchanges: fragment.exchanges,
+        };
+        self.stages.push(Stage { kind, is_set: false });
+        Fragment {
+            step: PhysicalPlan::StageOutput(self.stages.len() - 1),
+            columns: fragment.columns,
+            location: Location::Gateway,
+            rows: fragment.rows,
+            exchanges: Vec::new(),
+            explain,
+        }
+    }
+
+    fn explain_node(
+        &self,
+        text: impl FnOnce() -> String,
+        children: Vec<ExplainNode>,
+    ) -> ExplainNode {
+        if self.explains {
+            ExplainNode { text: text(), children, ..ExplainNode::default() }
+        } else {
+            ExplainNode::default()
+        }
+    }
+}
+
+impl Fragment {
+    /// Whether rows equal on `columns` share a shard.
+    fn is_partitioned_by(&self, columns: &dyn Fn(ColumnId) -> bool) -> bool {
+        matches!(&self.location, Location::Shards(_, Some(partitioning)) if partitioning.is_covered_by(columns))
+    }
+
+    /// Whether one node has all rows.
+    fn is_single_node(&self) -> bool {
+        match &self.location {
+            Location::Shards(shards, _) => shards.len() <= 1,
+            _ => true,
+        }
+    }
+}

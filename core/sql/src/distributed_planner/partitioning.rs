@@ -1,0 +1,66 @@
+//! Partitioning of intermediate results, used to detect co-located joins and aggregations.
+
+use crate::plan::{ColumnId, Expr, PlanExpr};
+use crate::shard::ShardingRule;
+use alloc::vec::Vec;
+
+/// Equi-join keys as (left, right).
+pub(super) type EquiKeys<'e> = Vec<(&'e PlanExpr, &'e PlanExpr)>;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Partitioning {
+    pub(super) rule: ShardingRule,
+    /// Number of columns in the key.
+    width: usize,
+    /// Concatenated equivalent keys of `width` columns each. Joins add keys.
+    pub(super) columns: Vec<ColumnId>,
+}
+
+const DROPPED_COLUMN: ColumnId = ColumnId::MAX;
+
+impl Partitioning {
+    pub(super) fn new(rule: &ShardingRule, key: Vec<ColumnId>) -> Self {
+        Self { rule: rule.clone(), width: key.len(), columns: key }
+    }
+
+    fn any_key_column(&self, part: usize, test: &dyn Fn(ColumnId) -> bool) -> bool {
+        self.columns.chunks(self.width).any(|key| test(key[part]))
+    }
+
+    fn is_key_part(&self, part: usize, expr: &PlanExpr) -> bool {
+        self.any_key_column(part, &|id| *expr == Expr::Column(id))
+    }
+
+    /// Whether `columns` include the whole key, so that rows equal on them share a shard.
+    pub(super) fn is_covered_by(&self, columns: &dyn Fn(ColumnId) -> bool) -> bool {
+        (0..self.width).all(|part| self.any_key_column(part, columns))
+    }
+
+    pub(super) fn retain_columns(&mut self, is_retained: &dyn Fn(ColumnId) -> bool) {
+        self.columns.iter_mut().filter(|id| !is_retained(**id)).for_each(|id| *id = DROPPED_COLUMN);
+    }
+
+    /// Requires the same sharding rule and an equality on every key part.
+    pub(super) fn is_colocated_with(&self, other: &Self, equi_keys: &EquiKeys<'_>) -> bool {
+        let is_linked = |part| {
+            equi_keys.iter().any(|it| self.is_key_part(part, it.0) && other.is_key_part(part, it.1))
+        };
+        self.rule == other.rule && self.width == other.width && (0..self.width).all(is_linked)
+    }
+
+    /// The partitioning that co-locates the other join input, if the join covers the whole key.
+    pub(super) fn matching_partitioning(&self, equi_keys: &EquiKeys<'_>) -> Option<Self> {
+        let mut key = Vec::new();
+        for part in 0..self.width {
+            key.push(equi_keys.iter().find_map(|pair| match pair {
+                (expr, Expr::Column(id)) | (Expr::Column(id), expr)
+                    if self.is_key_part(part, expr) =>
+                {
+                    Some(*id)
+                }
+                _ => None,
+            })?);
+        }
+        Some(Self::new(&self.rule, key))
+    }
+}

@@ -1,0 +1,316 @@
+//! Scan planning: shard pruning, index selection and selectivity estimates.
+
+use super::prune::prune_shards;
+use super::{Fragment, Location, Partitioning, Planner};
+use crate::catalog::{Index, Table};
+use crate::error::SqlResult;
+use crate::executor::{PhysicalExpr, PhysicalPlan};
+use crate::operator::Comparison;
+use crate::optimizer::compile_scalar;
+use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
+use crate::shard::{AccessPath, IndexRange, ShardingRule};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// Tables up to this size are scanned sequentially.
+pub const SEQ_SCAN_MAX_ROWS: u64 = 12;
+
+enum Bounds {
+    Equal(Vec<PlanExpr>),
+    Between(Vec<PlanExpr>, Vec<PlanExpr>),
+}
+
+pub(super) fn implies_index_predicate(
+    index: &Index,
+    columns: &[ColumnId],
+    conditions: &[PlanExpr],
+) -> bool {
+    let known = || conditions.iter().filter_map(|it| compile_scalar(it, columns).ok()).collect();
+    index.partial.as_ref().is_none_or(|it| it.is_implied_by(&Expr::And(known())))
+}
+
+/// Whether one column is equated with two different constants.
+fn is_contradictory(conditions: &[PlanExpr]) -> bool {
+    let mut equalities = Vec::new();
+    for condition in conditions.iter().take(64) {
+        if let Expr::Compare(Comparison::Equal, operands) = condition
+            && let (Expr::Column(id), Expr::Literal(value)) = &**operands
+        {
+            if equalities.iter().any(|(other, known)| *other == id && *known != value) {
+                return true;
+            }
+            equalities.push((id, value));
+        }
+    }
+    false
+}
+
+impl Planner<'_> {
+    /// `conditions` only select shards and indexes; the caller must still apply them.
+    pub(super) fn plan_scan(
+        &mut self,
+        table: &Rc<Table>,
+        columns: &[ColumnId],
+        conditions: &[PlanExpr],
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let sizes = self.sizes.get(&table.name);
+        let total: u64 = sizes.map_or(0, |sizes| sizes.iter().sum());
+        let rule = &table.sharding.rule;
+        let key = table.sharding.key(columns);
+        let (location, rows) = if *rule == ShardingRule::Reference {
+            let rows = total / self.shards as u64;
+            (if self.in_shard_subquery { Location::Anywhere } else { Location::Replicated }, rows)
+        } else if self.in_shard_subquery {
+            (Location::Anywhere, total)
+        } else {
+            let found = prune_shards(rule, &key, self.shards, conditions);
+            let found = if is_contradictory(conditions) { Some(Vec::new()) } else { found };
+            let shards = found.unwrap_or_else(|| (0..self.shards).collect());
+            let rows = shards.iter().filter_map(|it| sizes?.get(*it)).sum();
+            (Location::Shards(shards, Some(Partitioning::new(rule, key))), rows)
+        };
+        if let Location::Shards(shards, _) = &location
+            && shards.is_empty()
+        {
+            let explain = self.explain_node(
+                || format!("nothing: no shard of {} can have such a row", table.name),
+                Vec::new(),
+            );
+            let (step, columns) = (PhysicalPlan::Values(Vec::new()), columns.to_vec());
+            return Ok(Fragment {
+                step,
+                columns,
+                location: Location::Anywhere,
+                rows: 0,
+                exchanges: Vec::new(),
+                explain,
+            });
+        }
+        // Global indexes have no row counts.
+        let access = if total > SEQ_SCAN_MAX_ROWS || sizes.is_none() {
+            self.choose_access_path(table, columns, conditions)?
+        } else {
+            AccessPath::FullScan
+        };
+        let text = || {
+            let method = match &access {
+                AccessPath::FullScan => "row by row".into(),
+                AccessPath::Index(pos, _) | AccessPath::Batch { index: pos, .. } => {
+                    format!("by index {}", table.indexes[*pos].name)
+                }
+            };
+            let sharding = table.describe_sharding();
+            format!("read {} {method}, about {rows} rows, sharded by {sharding}", table.name)
+        };
+        let explain = self.explain_node(text, Vec::new());
+        let step = PhysicalPlan::Scan(table.name.clone(), access);
+        let mut scan = Fragment {
+            step,
+            columns: columns.to_vec(),
+            location,
+            rows,
+            exchanges: Vec::new(),
+            explain,
+        };
+        self.use_global_index(table, conditions, needed, &mut scan)?;
+        Ok(scan)
+    }
+
+    pub(super) fn has_equality_bounds(&self, column: ColumnId, conditions: &[PlanExpr]) -> bool {
+        conditions.iter().any(|it| matches!(self.bounds(column, &[], it), Some(Bounds::Equal(_))))
+    }
+
+    fn choose_access_path(
+        &mut self,
+        table: &Table,
+        columns: &[ColumnId],
+        conditions: &[PlanExpr],
+    ) -> SqlResult<AccessPath> {
+        let mut best = (0, 0, Vec::new());
+        for (pos, index) in table.indexes.iter().enumerate() {
+            let (score, ranges) = self.index_ranges(index, columns, conditions);
+            // A partial index is selective even without key bounds.
+            let score = score + u32::from(index.partial.is_some());
+            if score > best.0 && implies_index_predicate(index, columns, conditions) {
+                best = (score, pos, ranges);
+            }
+        }
+        let (score, pos, ranges) = best;
+        if score == 0 {
+            return Ok(AccessPath::FullScan);
+        }
+        let mut compiled = Vec::with_capacity(ranges.len());
+        for (equal, low, high) in ranges {
+            let mut compile = |exprs: &[PlanExpr]| -> SqlResult<Vec<PhysicalExpr>> {
+                self.compile_exprs(exprs, &[], self.in_shard_subquery, &mut Vec::new())
+            };
+            compiled.push(IndexRange {
+                equal: compile(&equal)?,
+                low: compile(&low)?,
+                high: compile(&high)?,
+            });
+        }
+        Ok(AccessPath::Index(pos, compiled))
+    }
+
+    /// Returns a score (0 is useless) and ranges as (equality prefix, low, high).
+    #[expect(clippy::type_complexity, reason = "the parts go into one place only")]
+    fn index_ranges(
+        &self,
+        index: &Index,
+        columns: &[ColumnId],
+        conditions: &[PlanExpr],
+    ) -> (u32, Vec<(Vec<PlanExpr>, Vec<PlanExpr>, Vec<PlanExpr>)>) {
+        let mut equal = Vec::new();
+        for (pos, column) in index.columns.iter().enumerate() {
+            let known =
+                conditions.iter().filter_map(|it| self.bounds(columns[*column], columns, it));
+            let mut range = (Vec::new(), Vec::new());
+            let mut values = None;
+            for bounds in known {
+                match bounds {
+                    Bounds::Equal(list) => values = Some(list),
+                    Bounds::Between(low, high) => {
+                        range.0 = if low.is_empty() { range.0 } else { low };
+                        range.1 = if high.is_empty() { range.1 } else { high };
+                    }
+                }
+            }
+            let prefix_score = 4 * pos as u32;
+            match values {
+                Some(mut list) if list.len() == 1 => equal.append(&mut list),
+                Some(list) => {
+                    let point_range = |value: PlanExpr| {
+                        let equal = equal.iter().cloned().chain([value]).collect();
+                        (equal, Vec::new(), Vec::new())
+                    };
+                    return (prefix_score + 3, list.into_iter().map(point_range).collect());
+                }
+                None if range.0.is_empty() && range.1.is_empty() => {
+                    return (prefix_score, vec![(equal, Vec::new(), Vec::new())]);
+                }
+                None => {
+                    let score = prefix_score
+                        + u32::from(!range.0.is_empty())
+                        + u32::from(!range.1.is_empty());
+                    return (score, vec![(equal, range.0, range.1)]);
+                }
+            }
+        }
+        (
+            4 * index.columns.len() as u32 + u32::from(index.unique),
+            vec![(equal, Vec::new(), Vec::new())],
+        )
+    }
+
+    /// Bounds on `column` that can be evaluated before the scan starts.
+    fn bounds(
+        &self,
+        column: ColumnId,
+        columns: &[ColumnId],
+        condition: &PlanExpr,
+    ) -> Option<Bounds> {
+        let is_column = |expr: &PlanExpr| *expr == Expr::Column(column);
+        // Outer references are available only if the subquery runs on the shard.
+        let is_constant = |expr: &PlanExpr| match expr {
+            Expr::Literal(_) => true,
+            Expr::Column(id) => {
+                self.in_shard_subquery && !columns.contains(id) && self.is_outer(*id)
+            }
+            _ => false,
+        };
+        match condition {
+            Expr::Compare(op, operands) => {
+                let (one, other) = &**operands;
+                let (op, value) = if is_column(one) && is_constant(other) {
+                    (*op, other)
+                } else if is_column(other) && is_constant(one) {
+                    (op.commuted(), one)
+                } else {
+                    return None;
+                };
+                let value = vec![value.clone()];
+                match op {
+                    Comparison::Equal => Some(Bounds::Equal(value)),
+                    Comparison::NotEqual => None,
+                    Comparison::Less | Comparison::LessEqual => {
+                        Some(Bounds::Between(Vec::new(), value))
+                    }
+                    _ => Some(Bounds::Between(value, Vec::new())),
+                }
+            }
+            Expr::Between(all, false)
+                if is_column(&all.0) && is_constant(&all.1) && is_constant(&all.2) =>
+            {
+                Some(Bounds::Between(vec![all.1.clone()], vec![all.2.clone()]))
+            }
+            Expr::In(it, list, false) if is_column(it) && list.iter().all(is_constant) => {
+                // A value that is listed twice is looked up once.
+                let mut unique: Vec<PlanExpr> = Vec::with_capacity(list.len());
+                for value in list {
+                    if list.len() > 64 && value.literal().is_none() {
+                        return None;
+                    }
+                    if !unique.contains(value) {
+                        unique.push(value.clone());
+                    }
+                }
+                Some(Bounds::Equal(unique))
+            }
+            _ => None,
+        }
+    }
+
+    fn is_outer(&self, id: ColumnId) -> bool {
+        self.outer_scopes.iter().any(|frame| frame.columns.contains(&id))
+    }
+
+    pub(super) fn estimate_filtered_rows(&self, rows: u64, condition: &PlanExpr) -> u64 {
+        let remaining = match condition {
+            Expr::Literal(_) => rows,
+            Expr::Compare(Comparison::Equal, operands) => {
+                let column =
+                    |expr: &PlanExpr| if let Expr::Column(id) = expr { Some(*id) } else { None };
+                let id = column(&operands.0).or(column(&operands.1));
+                id.map_or(rows / 10, |id| rows / self.estimate_distinct(id, rows))
+            }
+            Expr::Compare(Comparison::NotEqual, _) | Expr::IsNull(_, true) => rows,
+            Expr::Compare(..) => rows / 3,
+            Expr::Between(_, false) | Expr::Like(..) => rows / 4,
+            Expr::In(_, list, false) => (rows / 10).saturating_mul(list.len() as u64).min(rows),
+            Expr::IsNull(..) => rows / 10,
+            Expr::And(parts) => {
+                parts.iter().fold(rows, |rows, it| self.estimate_filtered_rows(rows, it))
+            }
+            Expr::Or(parts) => parts
+                .iter()
+                .map(|it| self.estimate_filtered_rows(rows, it))
+                .fold(0_u64, u64::saturating_add)
+                .min(rows),
+            _ => rows / 2,
+        };
+        remaining.max(1).min(rows)
+    }
+
+    pub(super) fn estimate_distinct(&self, id: ColumnId, rows: u64) -> u64 {
+        let source = self.column_info.get(id as usize).and_then(|it| it.source.as_ref());
+        let Some((table, column, _)) = source else { return rows.max(1) };
+        let copies =
+            if table.sharding.rule == ShardingRule::Reference { self.shards as u64 } else { 1 };
+        let total: u64 = self.sizes.get(&table.name).map_or(0, |it| it.iter().sum()) / copies;
+        let seen = self.statistics.get(&table.name).and_then(|it| it.distinct_count(*column));
+        if table.is_unique(*column) { total } else { seen.unwrap_or(total / 10).min(total) }.max(1)
+    }
+
+    pub(super) fn required_columns<'e>(
+        needed: &ColumnSet,
+        exprs: impl IntoIterator<Item = &'e PlanExpr>,
+    ) -> ColumnSet {
+        let mut required = needed.clone();
+        exprs.into_iter().for_each(|it| required.add_expr(it));
+        required
+    }
+}

@@ -1,0 +1,219 @@
+//! ORDER BY, LIMIT, DISTINCT and set operations, pushed down to shards where possible.
+
+use super::recursive::push_limit_into_cte;
+use super::{Fragment, Location, Planner};
+use crate::error::{SqlError, SqlResult};
+use crate::executor::{PhysicalPlan, SortColumn};
+use crate::parse::ast::{SetKind, SetOperator};
+use crate::plan::{ColumnId, ColumnSet, LogicalOp, LogicalPlan, SortKey};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+impl Planner<'_> {
+    pub(super) fn plan_sort(
+        &mut self,
+        input: &LogicalPlan,
+        keys: &[SortKey],
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let mut required = needed.clone();
+        keys.iter().for_each(|key| required.insert(key.column));
+        let mut fragment = self.plan_node(input, &required)?;
+        if !fragment.is_single_node() {
+            fragment = self.gather(fragment, &required);
+        }
+        self.add_sort(fragment, keys, None)
+    }
+
+    pub(super) fn add_sort(
+        &self,
+        fragment: Fragment,
+        keys: &[SortKey],
+        limit: Option<u64>,
+    ) -> SqlResult<Fragment> {
+        let mut sort_columns = Vec::with_capacity(keys.len());
+        for key in keys {
+            let Some(pos) = fragment.columns.iter().position(|it| *it == key.column) else {
+                return Err(SqlError::new("the planner has lost a column of ORDER BY"));
+            };
+            sort_columns.push(SortColumn {
+                pos,
+                descending: key.descending,
+                nulls_first: key.nulls_first,
+            });
+        }
+        let text = || {
+            let name = |key: &SortKey| {
+                let info = self.column_info.get(key.column as usize);
+                let name = info.map_or("?", |it| it.name.as_str());
+                if key.descending { format!("{name} DESC") } else { name.into() }
+            };
+            let keys: Vec<String> = keys.iter().map(name).collect();
+            let first = limit.map_or_else(String::new, |limit| format!("the first {limit} "));
+            format!("sort {first}by {}", keys.join(", "))
+        };
+        let explain = self.explain_node(text, vec![fragment.explain]);
+        let count = limit.map(|it| usize::try_from(it).unwrap_or(usize::MAX));
+        let step = PhysicalPlan::Sort(fragment.step.into(), sort_columns, count);
+        let rows = limit.map_or(fragment.rows, |limit| limit.min(fragment.rows));
+        Ok(Fragment { step, explain, rows, ..fragment })
+    }
+
+    pub(super) fn plan_limit(
+        &mut self,
+        input: &LogicalPlan,
+        skip: u64,
+        count: Option<u64>,
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        // No shard contributes more than offset plus count rows.
+        let fetch = count.map(|it| it.saturating_add(skip));
+        let capped = fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
+        let input = capped.as_ref().unwrap_or(input);
+        let mut fragment = if let LogicalOp::Sort(inner, keys) = &input.operation {
+            let mut required = needed.clone();
+            keys.iter().for_each(|key| required.insert(key.column));
+            let mut fragment = self.plan_node(inner, &required)?;
+            if !fragment.is_single_node() {
+                if fetch.is_some() {
+                    fragment = self.add_sort(fragment, keys, fetch)?;
+                }
+                fragment = self.gather(fragment, &required);
+            }
+            self.add_sort(fragment, keys, fetch)?
+        } else {
+            let mut fragment = self.plan_node(input, needed)?;
+            if !fragment.is_single_node() {
+                if let Some(fetch) = fetch {
+                    fragment.step = PhysicalPlan::Limit(fragment.step.into(), 0, Some(fetch));
+                    let shards = self.shards as u64;
+                    fragment.rows = fragment.rows.min(fetch.saturating_mul(shards));
+                    let text = || format!("the first {fetch} of each shard");
+                    fragment.explain = self.explain_node(text, vec![fragment.explain]);
+                }
+                fragment = self.gather(fragment, needed);
+            }
+            fragment
+        };
+        fragment.step = PhysicalPlan::Limit(fragment.step.into(), skip, count);
+        fragment.rows = fragment.rows.saturating_sub(skip).min(count.unwrap_or(u64::MAX));
+        let text = || match count {
+            Some(count) => format!("skip {skip} rows, give {count}"),
+            None => format!("skip {skip} rows"),
+        };
+        fragment.explain = self.explain_node(text, vec![fragment.explain]);
+        Ok(fragment)
+    }
+
+    pub(super) fn plan_distinct(&mut self, input: &LogicalPlan) -> SqlResult<Fragment> {
+        let needed = ColumnSet::from_columns(&input.columns);
+        let fragment = self.plan_node(input, &needed)?;
+        let fragment = Self::project_columns(fragment, &input.columns);
+        let is_colocated = fragment.is_partitioned_by(&|id| fragment.columns.contains(&id));
+        let is_done = fragment.is_single_node() || is_colocated;
+        let fragment = self.add_distinct(fragment);
+        Ok(if is_done {
+            fragment
+        } else {
+            let fragment = self.gather(fragment, &needed);
+            self.add_distinct(fragment)
+        })
+    }
+
+    pub(super) fn add_distinct(&self, fragment: Fragment) -> Fragment {
+        let explain = self.explain_node(|| "each row once".into(), vec![fragment.explain]);
+        Fragment { step: PhysicalPlan::Distinct(fragment.step.into()), explain, ..fragment }
+    }
+
+    pub(super) fn plan_set_operation(
+        &mut self,
+        plan: &LogicalPlan,
+        operator: SetOperator,
+        inputs: &[LogicalPlan],
+    ) -> SqlResult<Fragment> {
+        let mut fragments = Vec::with_capacity(inputs.len());
+        for input in inputs {
+            let fragment = self.plan_node(input, &ColumnSet::from_columns(&input.columns))?;
+            fragments.push(Self::project_columns(fragment, &input.columns));
+        }
+        let location = match common_single_node(&fragments) {
+            Some(location) => location,
+            // UNION distributes over shards.
+            None if operator.kind == SetKind::Union => match common_shards(&fragments) {
+                Some(shards) => Location::Shards(shards, None),
+                None => Location::Gateway,
+            },
+            None => Location::Gateway,
+        };
+        if location == Location::Gateway {
+            fragments = fragments
+                .into_iter()
+                .map(|part| {
+                    let needed = ColumnSet::from_columns(&part.columns);
+                    self.gather(part, &needed)
+                })
+                .collect();
+        }
+        let columns: Vec<ColumnId> = plan.columns.clone();
+        let rows = fragments.iter().map(|it| it.rows).fold(0, u64::saturating_add);
+        let exchanges =
+            fragments.iter_mut().flat_map(|it| core::mem::take(&mut it.exchanges)).collect();
+        let children = fragments.iter_mut().map(|it| core::mem::take(&mut it.explain)).collect();
+        let text = || {
+            let kind = match operator.kind {
+                SetKind::Union => "the rows of either",
+                SetKind::Except => "the rows of the first without the others'",
+                SetKind::Intersect => "the rows that all have",
+            };
+            if operator.all { kind.into() } else { format!("{kind}, each once") }
+        };
+        let explain = self.explain_node(text, children);
+        let step = PhysicalPlan::Set(operator, fragments.into_iter().map(|it| it.step).collect());
+        let fragment = Fragment { step, columns, location, rows, exchanges, explain };
+        if fragment.is_single_node() || operator.all {
+            return Ok(fragment);
+        }
+        let needed = ColumnSet::from_columns(&fragment.columns);
+        let fragment = self.gather(fragment, &needed);
+        Ok(self.add_distinct(fragment))
+    }
+}
+
+fn common_single_node(fragments: &[Fragment]) -> Option<Location> {
+    let mut location = Location::Anywhere;
+    for part in fragments {
+        location = match (location, &part.location) {
+            (location, Location::Anywhere) => location,
+            (Location::Anywhere, other) if part.is_single_node() => other.clone(),
+            (Location::Gateway, Location::Gateway) => Location::Gateway,
+            (Location::Replicated, Location::Replicated) => Location::Replicated,
+            (Location::Replicated, Location::Shards(shards, _)) if shards.len() == 1 => {
+                Location::Shards(shards.clone(), None)
+            }
+            (Location::Shards(shards, _), Location::Replicated) if shards.len() == 1 => {
+                Location::Shards(shards, None)
+            }
+            (Location::Shards(one, _), Location::Shards(other, _))
+                if one == *other && one.len() == 1 =>
+            {
+                Location::Shards(one, None)
+            }
+            _ => return None,
+        };
+    }
+    if let Location::Shards(_, by) = &mut location {
+        *by = None;
+    }
+    Some(location)
+}
+
+fn common_shards(fragments: &[Fragment]) -> Option<Vec<usize>> {
+    let shards = |part: &Fragment| match &part.location {
+        Location::Shards(shards, _) => Some(shards.clone()),
+        _ => None,
+    };
+    let first = shards(fragments.first()?)?;
+    fragments.iter().all(|it| shards(it).as_ref() == Some(&first)).then_some(first)
+}

@@ -1,0 +1,69 @@
+//! Window functions run on shards if no partition spans two, otherwise at the gateway.
+
+use super::{Fragment, Planner};
+use crate::error::SqlResult;
+use crate::executor::{PhysicalAggregate, PhysicalPlan, PhysicalWindow};
+use crate::plan::{ColumnSet, Expr, LogicalPlan, WindowCall};
+use alloc::format;
+use alloc::vec;
+use alloc::vec::Vec;
+
+impl Planner<'_> {
+    pub(super) fn plan_window(
+        &mut self,
+        plan: &LogicalPlan,
+        input: &LogicalPlan,
+        calls: &[WindowCall],
+        needed: &ColumnSet,
+    ) -> SqlResult<Fragment> {
+        let required = Self::required_columns(needed, calls.iter().flat_map(WindowCall::exprs));
+        let mut fragment = self.plan_node(input, &required)?;
+        let is_colocated = calls.iter().all(|call| {
+            fragment.is_partitioned_by(&|id| call.partition.contains(&Expr::Column(id)))
+        });
+        let is_evaluable =
+            calls.iter().flat_map(WindowCall::exprs).all(|it| self.can_evaluate_at(it, &fragment));
+        if !fragment.is_single_node() && !is_colocated || !is_evaluable {
+            fragment = self.gather(fragment, &required);
+        }
+        let mut windows = Vec::with_capacity(calls.len());
+        for call in calls {
+            let mut args = Vec::with_capacity(call.args.len());
+            for expr in &call.args {
+                args.push(self.compile_for(expr, &mut fragment)?);
+            }
+            let mut partition = Vec::with_capacity(call.partition.len());
+            for expr in &call.partition {
+                partition.push(self.compile_for(expr, &mut fragment)?);
+            }
+            let mut order = Vec::with_capacity(call.order.len());
+            for (expr, descending, nulls_first) in &call.order {
+                order.push((self.compile_for(expr, &mut fragment)?, *descending, *nulls_first));
+            }
+            let filter = call.filter.as_ref();
+            let filter = filter.map(|it| self.compile_for(it, &mut fragment)).transpose()?;
+            let aggregate = call.aggregate.map(|(function, distinct)| PhysicalAggregate {
+                function,
+                argument: args.first().cloned(),
+                separator: args.get(1).cloned(),
+                distinct,
+                filter,
+            });
+            windows.push(PhysicalWindow {
+                function: call.function,
+                args,
+                call: aggregate,
+                partition,
+                order,
+                frame: call.frame.clone(),
+            });
+        }
+        let added = plan.columns.len() - input.columns.len();
+        fragment.columns.extend(&plan.columns[plan.columns.len() - added..]);
+        let where_ = if is_colocated { " on each shard: no partition lies on two" } else { "" };
+        let child = core::mem::take(&mut fragment.explain);
+        fragment.explain = self.explain_node(|| format!("window functions{where_}"), vec![child]);
+        fragment.step = PhysicalPlan::Window(fragment.step.into(), windows);
+        Ok(fragment)
+    }
+}

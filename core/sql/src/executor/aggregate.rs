@@ -1,0 +1,515 @@
+//! Hash aggregation, in one phase or as partial and final phases.
+
+use super::sketch::{self, Sketch};
+use super::variance::Moments;
+use super::{
+    Executor, KeyInterner, PhysicalExpr, PhysicalPlan, RowBlock, RowFlow, RowRef, RowSink,
+};
+use crate::dialect::Dialect;
+use crate::error::{SqlError, SqlResult};
+use crate::operator::BinaryOp;
+use crate::plan::Aggregate;
+use crate::value::{Decimal, Interval, Type, Value, cast, coerce_to_number};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct HashAggregate {
+    pub input: PhysicalPlan,
+    pub keys: Vec<PhysicalExpr>,
+    pub calls: Vec<PhysicalAggregate>,
+    pub mode: AggregateMode,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AggregateMode {
+    Single,
+    /// Emits partial states.
+    Partial,
+    /// `Partial` at the root of a shard's plan, feeding the merge directly; sent as a `RowBlock`.
+    PartialBlock,
+    /// Merges rows of keys followed by partial states.
+    Final,
+}
+
+impl AggregateMode {
+    #[must_use]
+    pub fn is_partial(self) -> bool {
+        matches!(self, Self::Partial | Self::PartialBlock)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct PhysicalAggregate {
+    pub function: Aggregate,
+    /// `None` for `count(*)`.
+    pub argument: Option<PhysicalExpr>,
+    pub separator: Option<PhysicalExpr>,
+    pub distinct: bool,
+    pub filter: Option<PhysicalExpr>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Accumulator {
+    Count(i64),
+    /// Count, sum of integers, sum of doubles.
+    Sum(i64, i128, Option<f64>),
+    /// Count and sum.
+    DecimalSum(i64, Decimal),
+    /// Count and sum.
+    IntervalSum(i64, Interval),
+    /// The minimum, maximum or first value so far.
+    Selected(Option<Value>),
+    Text(Option<String>),
+    Sketch(Box<Sketch>),
+    Moments(Box<Moments>),
+}
+
+pub(super) struct GroupStates {
+    /// Concatenated keys of all groups.
+    pub(super) keys: Vec<Value>,
+    count: usize,
+    /// One accumulator per group and call, group-major.
+    pub(super) states: Vec<Accumulator>,
+    /// Per call, the (group, value) pairs seen by DISTINCT.
+    pub(super) seen: Vec<KeyInterner>,
+}
+
+impl GroupStates {
+    pub(super) fn new(group: &HashAggregate) -> Self {
+        let seen = group.calls.iter().map(|_| KeyInterner::default()).collect();
+        let mut groups = Self { keys: Vec::new(), count: 0, states: Vec::new(), seen };
+        if group.keys.is_empty() {
+            groups.add_groups(group, 1);
+        }
+        groups
+    }
+
+    fn add_groups(&mut self, group: &HashAggregate, more: usize) {
+        self.count += more;
+        self.states.reserve(more * group.calls.len());
+        for _ in 0..more {
+            for call in &group.calls {
+                self.states.push(Accumulator::new(call.function));
+            }
+        }
+    }
+
+    /// Adds groups, charging them against the memory limit.
+    pub(super) fn grow(
+        &mut self,
+        executor: &Executor<'_>,
+        group: &HashAggregate,
+        more: usize,
+    ) -> SqlResult<()> {
+        let sketches = group.calls.iter().filter(|it| it.function == Aggregate::ApproxDistinct);
+        executor.charge_memory(
+            more * (group.keys.len()
+                + group.calls.len()
+                + sketches.count() * sketch::MEMORY_CHARGE),
+        )?;
+        self.add_groups(group, more);
+        Ok(())
+    }
+}
+
+impl Executor<'_> {
+    pub(super) fn group(
+        &self,
+        group: &HashAggregate,
+        visit: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let (groups, mut row) = (self.build_groups(group)?, Vec::new());
+        for number in 0..groups.count {
+            row.clear();
+            self.write_group(group, &groups, number, &mut row)?;
+            if visit(RowRef::transient(&row))? == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+
+    pub fn aggregate_to_block(&self, group: &HashAggregate) -> SqlResult<RowBlock> {
+        let groups = self.build_groups(group)?;
+        let width =
+            group.calls.iter().fold(group.keys.len(), |sum, it| sum + it.function.state_width());
+        self.charge_memory(groups.count * width)?;
+        let mut values = Vec::with_capacity(groups.count * width);
+        for number in 0..groups.count {
+            self.write_group(group, &groups, number, &mut values)?;
+        }
+        Ok(RowBlock { len: groups.count, width, values })
+    }
+
+    fn build_groups(&self, group: &HashAggregate) -> SqlResult<GroupStates> {
+        self.check_cross_join(&group.input)?;
+        let mut groups = GroupStates::new(group);
+        if self.can_vectorize_aggregate(group)
+            && self.try_vectorized(&mut || self.aggregate_batches(group, &mut groups))
+        {
+            return Ok(groups);
+        }
+        self.aggregate_rows(group)
+    }
+
+    fn write_group(
+        &self,
+        group: &HashAggregate,
+        groups: &GroupStates,
+        number: usize,
+        row: &mut Vec<Value>,
+    ) -> SqlResult<()> {
+        for value in &groups.keys[number * group.keys.len()..][..group.keys.len()] {
+            row.push(value.clone());
+        }
+        for (call, state) in group.calls.iter().zip(&groups.states[number * group.calls.len()..]) {
+            if group.mode.is_partial() {
+                state.write_partial(call.function, row);
+            } else {
+                row.push(state.result(call.function, self.dialect)?);
+            }
+        }
+        Ok(())
+    }
+
+    fn aggregate_rows(&self, group: &HashAggregate) -> SqlResult<GroupStates> {
+        let (mut groups, mut keys) = (GroupStates::new(group), KeyInterner::default());
+        let mut key = Vec::with_capacity(group.keys.len());
+        self.execute(&group.input, &mut |row| {
+            let mut first = 0;
+            if !group.keys.is_empty() {
+                let (number, is_new) = if group.mode == AggregateMode::Final {
+                    keys.intern(row.values.get(..group.keys.len()).ok_or_else(truncated_partial)?)
+                } else {
+                    key.clear();
+                    for expr in &group.keys {
+                        key.push(self.evaluate(expr, row.values)?);
+                    }
+                    keys.intern(&key)
+                };
+                if is_new {
+                    groups.grow(self, group, 1)?;
+                }
+                first = number * group.calls.len();
+            }
+            let states = &mut groups.states[first..];
+            if group.mode == AggregateMode::Final {
+                let mut pos = group.keys.len();
+                for (call, state) in group.calls.iter().zip(states) {
+                    let width = call.function.state_width();
+                    state.merge(
+                        call.function,
+                        row.values.get(pos..pos + width).unwrap_or_default(),
+                    )?;
+                    pos += width;
+                }
+                return Ok(RowFlow::Continue);
+            }
+            for ((call, state), seen) in group.calls.iter().zip(states).zip(&mut groups.seen) {
+                self.accumulate(call, row.values, first, state, seen)?;
+            }
+            Ok(RowFlow::Continue)
+        })?;
+        groups.keys = keys.into_values();
+        Ok(groups)
+    }
+
+    pub(super) fn accumulate(
+        &self,
+        call: &PhysicalAggregate,
+        row: &[Value],
+        group: usize,
+        state: &mut Accumulator,
+        seen: &mut KeyInterner,
+    ) -> SqlResult<()> {
+        if let Some(filter) = &call.filter
+            && self.evaluate_predicate(filter, row)? != Some(true)
+        {
+            return Ok(());
+        }
+        let Some(argument) = &call.argument else {
+            if let Accumulator::Count(count) = state {
+                *count += 1;
+            }
+            return Ok(());
+        };
+        let value = self.evaluate(argument, row)?;
+        if value.is_null() && call.function != Aggregate::First {
+            return Ok(());
+        }
+        if call.distinct && !seen.intern(&[Value::Integer(group as i64), value.clone()]).1 {
+            return Ok(());
+        }
+        if let Accumulator::Text(text) = state {
+            let value = value.to_text(self.dialect);
+            let Some(text) = text else {
+                *text = Some(value);
+                return Ok(());
+            };
+            match &call.separator {
+                Some(separator) => *text += &self.evaluate(separator, row)?.to_text(self.dialect),
+                None => text.push(','),
+            }
+            *text += &value;
+            return self.charge_memory(1 + value.len() / 16);
+        }
+        state.add(call.function, value, self.dialect)
+    }
+
+    /// Undoes `accumulate`; returns false if there is no exact inverse.
+    pub(super) fn retract(
+        &self,
+        call: &PhysicalAggregate,
+        row: &[Value],
+        state: &mut Accumulator,
+    ) -> SqlResult<bool> {
+        if let Some(filter) = &call.filter
+            && self.evaluate_predicate(filter, row)? != Some(true)
+        {
+            return Ok(true);
+        }
+        let value = match &call.argument {
+            Some(argument) => self.evaluate(argument, row)?,
+            None => Value::Integer(1),
+        };
+        Ok(match (state, value) {
+            (_, Value::Null) => true,
+            (Accumulator::Count(count), _) => {
+                *count -= 1;
+                true
+            }
+            (Accumulator::Sum(count, int_sum, None), Value::Integer(number)) => {
+                *count -= 1;
+                *int_sum -= i128::from(number);
+                true
+            }
+            _ => false,
+        })
+    }
+}
+
+impl Accumulator {
+    pub(super) fn new(function: Aggregate) -> Self {
+        match function {
+            Aggregate::Count => Self::Count(0),
+            Aggregate::Sum | Aggregate::BigIntSum | Aggregate::Total | Aggregate::Avg => {
+                Self::Sum(0, 0, None)
+            }
+            Aggregate::StringAgg => Self::Text(None),
+            Aggregate::ApproxDistinct => Self::Sketch(Sketch::new().into()),
+            Aggregate::Variance { .. } => Self::Moments(Moments::new().into()),
+            _ => Self::Selected(None),
+        }
+    }
+
+    pub(super) fn add(
+        &mut self,
+        function: Aggregate,
+        value: Value,
+        dialect: Dialect,
+    ) -> SqlResult<()> {
+        if let Self::Sum(count, int_sum, None) = self {
+            match &value {
+                Value::Interval(_) if *count == 0 => {
+                    *self = Self::IntervalSum(0, Interval::default())
+                }
+                Value::Numeric(_) => *self = Self::DecimalSum(*count, Decimal::new(*int_sum, 0)?),
+                _ => {}
+            }
+        }
+        match self {
+            Self::Count(count) => *count += 1,
+            Self::Sketch(sketch) => sketch.add(&value),
+            Self::Moments(moments) => moments.add(value)?,
+            Self::DecimalSum(count, total) => {
+                let exact = cast(&value, Type::Decimal(None), dialect)?;
+                let Value::Numeric(number) = exact else { return Ok(()) };
+                *count += 1;
+                *total = total.try_add(&number)?;
+            }
+            Self::IntervalSum(count, total) => {
+                let Value::Interval(interval) = value else { return Ok(()) };
+                *count += 1;
+                *total = total
+                    .checked_add(interval)
+                    .ok_or_else(|| SqlError::new("this sum is out of range"))?;
+            }
+            Self::Sum(count, int_sum, real) => {
+                let number = match value {
+                    Value::Text(_) | Value::Boolean(_) if !dialect.is_sqlite() => {
+                        let message = format!(
+                            "{} takes numbers, not {}",
+                            function.name(),
+                            value.to_text(dialect)
+                        );
+                        return Err(SqlError::new(message));
+                    }
+                    value => coerce_to_number(&value),
+                };
+                *count += 1;
+                match number {
+                    Value::Integer(number) => *int_sum += i128::from(number),
+                    Value::Real(number) => *real = Some(real.unwrap_or(0.0) + number),
+                    _ => {}
+                }
+            }
+            Self::Selected(current) => {
+                let is_better = match (function, current.as_ref()) {
+                    (_, None) => true,
+                    (Aggregate::Min | Aggregate::BoolAnd, Some(current)) => value < *current,
+                    (Aggregate::Max | Aggregate::BoolOr, Some(current)) => value > *current,
+                    _ => false,
+                };
+                if is_better {
+                    *current = Some(value);
+                }
+            }
+            Self::Text(_) => {}
+        }
+        Ok(())
+    }
+
+    fn write_partial(&self, function: Aggregate, row: &mut Vec<Value>) {
+        match self {
+            Self::Count(count) => row.push(Value::Integer(*count)),
+            Self::Sum(count, int_sum, real) => {
+                if function.state_width() == 2 {
+                    row.push(Value::Integer(*count));
+                }
+                row.push(match (real, i64::try_from(*int_sum)) {
+                    _ if *count == 0 => Value::Null,
+                    (Some(real), _) => Value::Real(real + *int_sum as f64),
+                    (None, Ok(int_sum)) => Value::Integer(int_sum),
+                    // Sums beyond 64 bits are sent as text.
+                    (None, Err(_)) => Value::Text(int_sum.to_string().into()),
+                });
+            }
+            Self::DecimalSum(count, total) => {
+                if function.state_width() == 2 {
+                    row.push(Value::Integer(*count));
+                }
+                row.push(Value::Numeric(total.clone()));
+            }
+            Self::IntervalSum(count, total) => {
+                if function.state_width() == 2 {
+                    row.push(Value::Integer(*count));
+                }
+                row.push(Value::Interval(*total));
+            }
+            Self::Selected(current) => {
+                if function.state_width() == 2 {
+                    row.push(Value::Integer(current.is_some().into()));
+                }
+                row.push(current.clone().unwrap_or(Value::Null));
+            }
+            Self::Text(_) => row.push(Value::Null),
+            Self::Sketch(sketch) => row.push(sketch.partial()),
+            Self::Moments(moments) => row.extend(moments.partial()),
+        }
+    }
+
+    fn merge(&mut self, function: Aggregate, partial: &[Value]) -> SqlResult<()> {
+        let (Some(first), Some(last)) = (partial.first(), partial.last()) else {
+            return Err(truncated_partial());
+        };
+        let is_sum = matches!(self, Self::Sum(..) | Self::IntervalSum(..) | Self::DecimalSum(..));
+        if is_sum && matches!(last, Value::Interval(_) | Value::Numeric(_)) {
+            self.add(function, last.clone(), Dialect::Postgres)?;
+            if let (
+                Self::IntervalSum(count, _) | Self::DecimalSum(count, _),
+                Value::Integer(more),
+                2,
+            ) = (self, first, partial.len())
+            {
+                *count += more - 1;
+            }
+            return Ok(());
+        }
+        match self {
+            // A shard without rows sends NULL.
+            Self::IntervalSum(..) | Self::DecimalSum(..) => {}
+            Self::Sketch(sketch) => sketch.merge(last),
+            Self::Moments(moments) => moments.merge(partial)?,
+            Self::Count(count) => {
+                if let Value::Integer(more) = first {
+                    *count += more;
+                }
+            }
+            Self::Sum(count, int_sum, real) => {
+                if let (Value::Integer(more), 2) = (first, partial.len()) {
+                    *count += more;
+                } else {
+                    *count += i64::from(!last.is_null());
+                }
+                match last {
+                    Value::Integer(number) => *int_sum += i128::from(*number),
+                    Value::Real(number) => *real = Some(real.unwrap_or(0.0) + number),
+                    Value::Text(number) => *int_sum += number.parse::<i128>().unwrap_or(0),
+                    _ => {}
+                }
+            }
+            Self::Selected(_) => {
+                let is_there = partial.len() == 2 && *first == Value::Integer(1);
+                if is_there || partial.len() == 1 && !last.is_null() {
+                    return self.add(function, last.clone(), Dialect::Sqlite);
+                }
+            }
+            Self::Text(_) => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn result(&self, function: Aggregate, dialect: Dialect) -> SqlResult<Value> {
+        Ok(match self {
+            Self::Count(count) => Value::Integer(*count),
+            Self::Sketch(sketch) => sketch.result(),
+            Self::Moments(moments) => match function {
+                Aggregate::Variance { sample, stddev: root } => moments.result(sample, root)?,
+                _ => Value::Null,
+            },
+            Self::Sum(count, int_sum, real) => {
+                let total = real.unwrap_or(0.0) + *int_sum as f64;
+                match function {
+                    Aggregate::Total => Value::Real(total),
+                    _ if *count == 0 => Value::Null,
+                    Aggregate::Avg if real.is_none() && !dialect.is_sqlite() => {
+                        mean(&Decimal::new(*int_sum, 0)?, *count)?
+                    }
+                    Aggregate::BigIntSum => Value::Numeric(Decimal::new(*int_sum, 0)?),
+                    Aggregate::Avg => Value::Real(total / *count as f64),
+                    _ if real.is_some() => Value::Real(total),
+                    _ => match i64::try_from(*int_sum) {
+                        Ok(int_sum) => Value::Integer(int_sum),
+                        Err(_) => {
+                            return Err(SqlError::new(format!(
+                                "the sum {int_sum} is out of range"
+                            )));
+                        }
+                    },
+                }
+            }
+            Self::DecimalSum(count, total) if function == Aggregate::Avg => mean(total, *count)?,
+            Self::DecimalSum(_, total) => Value::Numeric(total.clone()),
+            Self::IntervalSum(count, total) if function == Aggregate::Avg => {
+                let mean = total.scaled(&|it| it / *count as f64);
+                mean.map_or(Value::Null, Value::Interval)
+            }
+            Self::IntervalSum(_, total) => Value::Interval(*total),
+            Self::Selected(current) => current.clone().unwrap_or(Value::Null),
+            Self::Text(text) => {
+                text.as_ref().map_or(Value::Null, |it| Value::Text(it.as_str().into()))
+            }
+        })
+    }
+}
+
+fn truncated_partial() -> SqlError {
+    SqlError::new("a shard sent less than was asked for")
+}
+
+fn mean(total: &Decimal, count: i64) -> SqlResult<Value> {
+    Decimal::binary_op(BinaryOp::Divide, total, &Decimal::from(count)).map(Value::Numeric)
+}

@@ -1,0 +1,372 @@
+//! Vectorized execution over column chunks with selection vectors.
+//!
+//! Invariant: the vectorized path returns the same rows as the row-at-a-time path, or fails. After
+//! a failure the operator reruns row by row, so errors raised here never reach the user.
+
+use super::column_vector::{ColumnVector, PrimitiveVector, gather};
+use super::vectorized_expr::TRUE;
+use super::{
+    ColumnSlot, Executor, HashAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, SubPlan,
+};
+use crate::error::SqlResult;
+use crate::plan::Expr;
+use crate::shard::{AccessPath, Chunk};
+use crate::value::Value;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+const BATCH_SIZE: usize = 1024;
+
+#[derive(Clone, Debug)]
+pub(super) struct ChunkSelection<'b> {
+    pub(super) chunk: &'b Chunk,
+    /// Selection vector; `None` selects all rows.
+    pub(super) selection: Option<Vec<u32>>,
+    pub(super) width: usize,
+}
+
+/// Rows formed by concatenating one selection per joined input.
+#[derive(Clone, Debug)]
+pub(super) struct Batch<'b> {
+    pub(super) sides: Vec<ChunkSelection<'b>>,
+    pub(super) len: usize,
+}
+
+impl ChunkSelection<'_> {
+    pub(super) fn row_index(&self, pos: usize) -> usize {
+        self.selection.as_ref().map_or(pos, |selection| selection[pos] as usize)
+    }
+
+    fn value(&self, column: usize, pos: usize) -> Value {
+        match self.chunk.column(column) {
+            Some(vector) => vector.value(self.row_index(pos)),
+            None => self
+                .chunk
+                .rows
+                .get(self.row_index(pos))
+                .map_or(Value::Null, |row| row[column].clone()),
+        }
+    }
+}
+
+/// Branch-free, because matches are unpredictable.
+pub(super) fn positions_except(items: &[u32], excluded: u32) -> Vec<u32> {
+    let (mut selection, mut count) = (vec![0; items.len()], 0);
+    let out = &mut selection[..];
+    for (pos, item) in items.iter().enumerate() {
+        out[count] = pos as u32;
+        count += usize::from(*item != excluded);
+    }
+    selection.truncate(count);
+    selection
+}
+
+impl<'b> Batch<'b> {
+    pub(super) fn from_chunk(chunk: &'b Chunk) -> Self {
+        let width = chunk.rows.first().map_or(0, |row| row.len());
+        Self {
+            sides: vec![ChunkSelection { chunk, selection: None, width }],
+            len: chunk.rows.len(),
+        }
+    }
+
+    pub(super) fn width(&self) -> usize {
+        self.sides.iter().map(|side| side.width).sum()
+    }
+
+    /// Borrows a row, or assembles it in `scratch`. Only required columns are guaranteed to be set.
+    pub(super) fn row<'r>(&'r self, pos: usize, scratch: &'r mut Vec<Value>) -> RowRef<'r> {
+        if let [side] = &self.sides[..]
+            && let Some(row) = side.chunk.rows.get(side.row_index(pos))
+        {
+            return RowRef::shared(row);
+        }
+        scratch.clear();
+        for side in &self.sides {
+            scratch.extend((0..side.width).map(|column| side.value(column, pos)));
+        }
+        RowRef::transient(scratch)
+    }
+
+    fn side(&self, mut pos: usize) -> Option<(&ChunkSelection<'b>, usize)> {
+        for side in &self.sides {
+            if pos < side.width {
+                return Some((side, pos));
+            }
+            pos -= side.width;
+        }
+        None
+    }
+
+    pub(super) fn column(&self, pos: usize) -> ColumnVector<'_> {
+        let Some((side, pos)) = self.side(pos) else {
+            return ColumnVector::from_values(vec![Value::Null; self.len]);
+        };
+        match side.chunk.column(pos) {
+            Some(vector) => vector.select(side.selection.as_deref()),
+            None => {
+                ColumnVector::from_values((0..self.len).map(|row| side.value(pos, row)).collect())
+            }
+        }
+    }
+
+    pub(super) fn primitives(&self, pos: usize) -> Option<PrimitiveVector<'_>> {
+        let (side, column) = self.side(pos)?;
+        if let Some(ColumnVector::Dictionary(..)) = side.chunk.column(column) {
+            return None;
+        }
+        if let ColumnVector::Primitive(primitives) = self.column(pos) {
+            Some(primitives)
+        } else {
+            None
+        }
+    }
+
+    /// `selection` may repeat rows.
+    pub(super) fn select(&self, selection: &[u32]) -> Self {
+        let sides = self.sides.iter().map(|side| {
+            let known = side.selection.as_deref();
+            let selection = gather(known.unwrap_or(selection), known.and(Some(selection)));
+            ChunkSelection { selection: Some(selection.into_owned()), ..*side }
+        });
+        Self { sides: sides.collect(), len: selection.len() }
+    }
+}
+
+pub(super) fn has_correlated_subquery(expr: &PhysicalExpr) -> bool {
+    let mut found = matches!(expr.subquery(), Some(SubPlan::Correlated(..)));
+    expr.for_each_child(&mut |part| found = found || has_correlated_subquery(part));
+    found
+}
+
+/// Collects referenced columns, including those used by correlated subqueries.
+pub(super) fn collect_columns(expr: &PhysicalExpr, columns: &mut Vec<usize>) {
+    let referenced = match (expr, expr.subquery()) {
+        (Expr::Column(ColumnSlot::Local(pos)), _) => core::slice::from_ref(pos),
+        (_, Some(SubPlan::Correlated(_, outer_columns))) => outer_columns,
+        _ => &[],
+    };
+    for pos in referenced {
+        if !columns.contains(pos) {
+            columns.push(*pos);
+        }
+    }
+    expr.for_each_child(&mut |part| collect_columns(part, columns));
+}
+
+fn with_referenced(required: &[usize], exprs: &[PhysicalExpr]) -> Vec<usize> {
+    let mut required = required.to_vec();
+    exprs.iter().for_each(|it| collect_columns(it, &mut required));
+    required
+}
+
+pub(super) fn aggregate_columns(group: &HashAggregate) -> Vec<usize> {
+    let mut required = with_referenced(&[], &group.keys);
+    for call in &group.calls {
+        for expr in [&call.argument, &call.filter, &call.separator].into_iter().flatten() {
+            collect_columns(expr, &mut required);
+        }
+    }
+    required
+}
+
+/// Columns needed to build whole rows. Table chunks already store their rows.
+pub(super) fn materialized_columns(step: &PhysicalPlan) -> Vec<usize> {
+    match step {
+        PhysicalPlan::Filter(input, _) => materialized_columns(input),
+        PhysicalPlan::Join(join) => (0..join.left_width + join.right_width).collect(),
+        _ => Vec::new(),
+    }
+}
+
+pub(super) fn has_join(step: &PhysicalPlan) -> bool {
+    match step {
+        PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => has_join(input),
+        step => matches!(step, PhysicalPlan::Join(_)),
+    }
+}
+
+type ScanVisitor<'t> = dyn FnMut(&String, &[usize]) + 't;
+
+/// Reports each full scan with the columns to store as vectors; others are read from rows.
+/// `required` lists the consumer's columns if it reads all rows.
+pub fn visit_scanned_columns(
+    step: &PhysicalPlan,
+    required: Option<&[usize]>,
+    visit: &mut ScanVisitor<'_>,
+) {
+    match step {
+        PhysicalPlan::Scan(table, AccessPath::FullScan) => {
+            required.iter().for_each(|required| visit(table, required))
+        }
+        PhysicalPlan::Filter(input, exprs) => {
+            if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index(..))) {
+                visit_scanned_columns(
+                    input,
+                    Some(&with_referenced(required.unwrap_or_default(), exprs)),
+                    visit,
+                );
+            }
+            exprs.iter().for_each(|it| visit_subquery_scans(it, visit));
+        }
+        PhysicalPlan::Project(input, exprs) => {
+            let required =
+                (required.is_some() || has_join(input)).then(|| with_referenced(&[], exprs));
+            visit_scanned_columns(input, required.as_deref(), visit);
+            exprs.iter().for_each(|it| visit_subquery_scans(it, visit));
+        }
+        PhysicalPlan::Aggregate(group) => {
+            visit_scanned_columns(&group.input, Some(&aggregate_columns(group)), visit)
+        }
+        PhysicalPlan::Join(join) => {
+            let [mut left, mut right] = join.required(required.unwrap_or_default());
+            for (one, other) in &join.keys {
+                collect_columns(one, &mut left);
+                collect_columns(other, &mut right);
+            }
+            visit_scanned_columns(&join.left, join.is_vectorizable().then_some(&left), visit);
+            visit_scanned_columns(&join.right, join.is_vectorizable().then_some(&right), visit);
+            join.on.iter().for_each(|it| visit_subquery_scans(it, visit));
+        }
+        PhysicalPlan::Probe(probe) => {
+            let mut required = Vec::new();
+            probe.keys.iter().for_each(|(_, key)| collect_columns(key, &mut required));
+            visit_scanned_columns(&probe.input, Some(&required), visit);
+        }
+        PhysicalPlan::Sort(input, keys, Some(_)) => {
+            visit_scanned_columns(
+                input,
+                keys.first().map(|key| core::slice::from_ref(&key.pos)),
+                visit,
+            );
+        }
+        PhysicalPlan::Sort(input, ..)
+        | PhysicalPlan::Limit(input, ..)
+        | PhysicalPlan::Distinct(input)
+        | PhysicalPlan::DistinctOn(input, _)
+        | PhysicalPlan::Window(input, _) => visit_scanned_columns(input, None, visit),
+        _ => {}
+    }
+}
+
+fn visit_subquery_scans(expr: &PhysicalExpr, visit: &mut ScanVisitor<'_>) {
+    if let Some(SubPlan::Correlated(step, _)) = expr.subquery() {
+        visit_scanned_columns(step, None, visit);
+    }
+    expr.for_each_child(&mut |part| visit_subquery_scans(part, visit));
+}
+
+impl Executor<'_> {
+    /// On failure, restores the meter, disables vectorization from then on and returns false.
+    pub(super) fn try_vectorized(&self, work: &mut dyn FnMut() -> SqlResult<()>) -> bool {
+        let meter = self.meter;
+        let (left, buffered, built) =
+            (meter.remaining.get(), meter.buffered_values.get(), meter.probe_tables.borrow().len());
+        let is_done = !meter.force_row_mode.get() && work().is_ok();
+        if !is_done {
+            meter.remaining.set(left);
+            meter.buffered_values.set(buffered);
+            meter.probe_tables.borrow_mut().truncate(built);
+            meter.force_row_mode.set(true);
+        }
+        is_done
+    }
+
+    /// The chunks of a full table scan.
+    pub(super) fn chunks(&self, step: &PhysicalPlan) -> Option<&[Rc<Chunk>]> {
+        let PhysicalPlan::Scan(table, AccessPath::FullScan) = step else { return None };
+        self.store.and_then(|store| store.partition(table))?.chunks()
+    }
+
+    pub(super) fn is_vectorizable(&self, step: &PhysicalPlan) -> bool {
+        match step {
+            PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {
+                self.is_vectorizable(input)
+            }
+            PhysicalPlan::Join(join) => {
+                join.is_vectorizable()
+                    && (self.is_vectorizable(&join.left) || self.is_vectorizable(&join.right))
+            }
+            step => self.chunks(step).is_some(),
+        }
+    }
+
+    /// Emits non-empty batches that have at least the `required` columns.
+    pub(super) fn for_each_batch(
+        &self,
+        step: &PhysicalPlan,
+        required: &[usize],
+        visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        match step {
+            _ if !self.is_vectorizable(step) => {
+                let mut rows = Vec::new();
+                self.execute(step, &mut |row| {
+                    if rows.len() == BATCH_SIZE {
+                        visit(&Batch::from_chunk(&Chunk::from_rows(core::mem::take(&mut rows))))?;
+                    }
+                    rows.push(row.materialize());
+                    Ok(RowFlow::Continue)
+                })?;
+                if rows.is_empty() {
+                    Ok(())
+                } else {
+                    visit(&Batch::from_chunk(&Chunk::from_rows(rows)))
+                }
+            }
+            PhysicalPlan::Filter(input, exprs) => {
+                self.for_each_batch(input, &with_referenced(required, exprs), &mut |batch| {
+                    let batch = self.filtered(exprs, batch.clone())?;
+                    if batch.len == 0 { Ok(()) } else { visit(&batch) }
+                })
+            }
+            PhysicalPlan::Project(input, exprs) => {
+                self.for_each_batch(input, &with_referenced(&[], exprs), &mut |batch| {
+                    let mut chunk = Chunk::from_rows(Vec::new());
+                    for (pos, expr) in exprs.iter().enumerate() {
+                        let mut owned = ColumnVector::default();
+                        owned.append(&self.evaluate_vector(expr, batch)?);
+                        chunk.set_column(pos, owned);
+                    }
+                    let side =
+                        ChunkSelection { chunk: &chunk, selection: None, width: exprs.len() };
+                    visit(&Batch { sides: vec![side], len: batch.len })
+                })
+            }
+            PhysicalPlan::Join(join) => self.join_batches(join, required, visit),
+            _ => {
+                for chunk in self.chunks(step).unwrap_or_default() {
+                    self.charge_rows(chunk.rows.len())?;
+                    visit(&Batch::from_chunk(chunk))?;
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Narrows a batch to the rows that satisfy all `conditions`.
+    pub(super) fn filtered<'b>(
+        &self,
+        conditions: &[PhysicalExpr],
+        mut filtered: Batch<'b>,
+    ) -> SqlResult<Batch<'b>> {
+        for condition in conditions {
+            if filtered.len == 0 {
+                break;
+            }
+            let truths = self.evaluate_predicate_batch(condition, &filtered)?;
+            let (mut selection, mut count) = (vec![0; filtered.len], 0);
+            let out = &mut selection[..];
+            for (pos, truth) in truths.iter().enumerate() {
+                out[count] = pos as u32;
+                count += usize::from(*truth == TRUE);
+            }
+            if count < filtered.len {
+                filtered = filtered.select(&selection[..count]);
+            }
+        }
+        Ok(filtered)
+    }
+}

@@ -1,0 +1,208 @@
+//! Assigns dense IDs to composite keys in first-seen order, one column at a time.
+
+use super::KeyInterner;
+use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};
+use super::join::END;
+use crate::value::Value;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// One level per key column. NULL equals NULL.
+#[derive(Clone, Debug, Default)]
+pub(super) struct BatchInterner(Vec<Level>);
+
+/// Maps (prefix ID, column value) to the ID of the longer prefix.
+#[derive(Clone, Debug, Default)]
+struct Level {
+    /// If `None`, values are encoded as their ID in `values`.
+    primitive_type: Option<PrimitiveType>,
+    values: KeyInterner,
+    /// Direct-address table for small words with prefix 0, the common case.
+    direct: Vec<u32>,
+    /// Linear-probing table for all other keys.
+    buckets: Vec<Bucket>,
+    hashed_count: usize,
+    count: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Bucket {
+    word: i64,
+    /// Twice the prefix ID, plus one if the value is NULL.
+    prefix: u32,
+    id: u32,
+}
+
+impl Level {
+    #[inline(always)]
+    fn find_bucket(buckets: &[Bucket], word: i64, prefix: u32) -> usize {
+        let mixed = (word as u64 ^ u64::from(prefix) << 36).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let mask = buckets.len() - 1;
+        let mut pos =
+            (mixed >> 32 >> mask.leading_zeros().saturating_sub(usize::BITS - 32)) as usize;
+        loop {
+            let bucket = &buckets[pos & mask];
+            if bucket.id == END || bucket.word == word && bucket.prefix == prefix {
+                return pos & mask;
+            }
+            pos += 1;
+        }
+    }
+
+    /// Assigns the next ID. `rows` bounds the size of the direct table.
+    fn insert(&mut self, word: i64, prefix: u32, rows: usize) -> u32 {
+        let id = self.count;
+        self.count += 1;
+        if prefix == 0 && (word as u64) < (u64::from(id).max(rows as u64) * 64).min(1 << 24) {
+            if self.direct.len() <= word as usize {
+                self.direct.resize(word as usize + 1, END);
+            }
+            self.direct[word as usize] = id;
+            return id;
+        }
+        self.hashed_count += 1;
+        if self.hashed_count * 2 > self.buckets.len() {
+            let free = vec![
+                Bucket { word: 0, prefix: 0, id: END };
+                (self.hashed_count * 4).next_power_of_two()
+            ];
+            for bucket in core::mem::replace(&mut self.buckets, free) {
+                if bucket.id != END {
+                    let pos = Self::find_bucket(&self.buckets, bucket.word, bucket.prefix);
+                    self.buckets[pos] = bucket;
+                }
+            }
+        }
+        let pos = Self::find_bucket(&self.buckets, word, prefix);
+        self.buckets[pos] = Bucket { word, prefix, id };
+        id
+    }
+
+    /// Resolves first-column words until one misses the direct table; returns how many.
+    fn lookup_direct(&self, ids: &mut [u32], words: &[i64]) -> usize {
+        let known =
+            |word: &i64| self.direct.get(usize::try_from(*word).ok()?).filter(|it| **it != END);
+        let mut done = 0;
+        for (id, word) in ids.iter_mut().zip(words) {
+            let Some(known) = known(word) else { break };
+            (*id, done) = (*known, done + 1);
+        }
+        done
+    }
+
+    /// Like `lookup_direct`, but inserts new words until one needs hashing.
+    fn intern_direct(&mut self, ids: &mut [u32], words: &[i64], insert_missing: bool) -> usize {
+        let mut done = 0;
+        loop {
+            done += self.lookup_direct(&mut ids[done..], &words[done..]);
+            if done == ids.len() || !insert_missing || self.hashed_count > 0 {
+                return done;
+            }
+            ids[done] = self.insert(words[done], 0, ids.len());
+            done += 1;
+        }
+    }
+
+    /// Extends each row's prefix ID by one column.
+    fn refine(&mut self, ids: &mut [u32], words: &[i64], nulls: &[bool], insert_missing: bool) {
+        let rows = ids.len();
+        for pos in 0..rows {
+            if ids[pos] == END {
+                continue;
+            }
+            let (mut word, mut prefix) = (words[pos], ids[pos] * 2);
+            if is_null(nulls, pos) {
+                (word, prefix) = (0, prefix + 1);
+            }
+            let is_direct = prefix == 0 && (word as u64) < self.direct.len() as u64;
+            let mut id = if is_direct { self.direct[word as usize] } else { END };
+            if self.hashed_count > 0 && id == END {
+                id = self.buckets[Self::find_bucket(&self.buckets, word, prefix)].id;
+            }
+            if insert_missing && id == END {
+                id = self.insert(word, prefix, rows);
+            }
+            ids[pos] = id;
+        }
+    }
+
+    fn encode(&mut self, value: Value, insert_missing: bool) -> i64 {
+        let id = if insert_missing {
+            Some(self.values.intern(&[value]).0)
+        } else {
+            self.values.find(&[value])
+        };
+        id.map_or(-1, |it| it as i64)
+    }
+}
+
+fn primitive_type(vector: &ColumnVector<'_>) -> Option<PrimitiveType> {
+    match vector {
+        ColumnVector::Primitive(words) if words.data_type != PrimitiveType::Real => {
+            Some(words.data_type)
+        }
+        _ => None,
+    }
+}
+
+impl BatchInterner {
+    pub(super) fn new(vectors: &[ColumnVector<'_>], untyped: bool) -> Self {
+        let level = |vector| Level {
+            primitive_type: primitive_type(vector).filter(|_| !untyped),
+            ..Level::default()
+        };
+        Self(vectors.iter().map(level).collect())
+    }
+
+    pub(super) fn accepts(&self, vectors: &[ColumnVector<'_>]) -> bool {
+        let accepts = |(level, vector): (&Level, _)| {
+            level.primitive_type.is_none() || level.primitive_type == primitive_type(vector)
+        };
+        self.0.len() == vectors.len() && self.0.iter().zip(vectors).all(accepts)
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.0.last().map_or(0, |level| level.count as usize)
+    }
+
+    /// Inserts concatenated keys. Requires an untyped interner.
+    pub(super) fn insert(&mut self, values: &[Value]) {
+        for key in values.chunks(self.0.len().max(1)) {
+            let mut id = [0];
+            for (level, value) in self.0.iter_mut().zip(key) {
+                let word = level.encode(value.clone(), true);
+                level.refine(&mut id, &[word], &[], true);
+            }
+        }
+    }
+
+    /// Unknown keys map to `END` unless `insert_missing` is set.
+    pub(super) fn key_ids(
+        &mut self,
+        vectors: &[ColumnVector<'_>],
+        len: usize,
+        insert_missing: bool,
+    ) -> Vec<u32> {
+        let mut ids = vec![0; len];
+        for (column, (level, vector)) in self.0.iter_mut().zip(vectors).enumerate() {
+            if let (Some(_), ColumnVector::Primitive(words)) = (level.primitive_type, vector) {
+                let is_plain = column == 0 && words.nulls.is_empty();
+                let done = if is_plain {
+                    level.intern_direct(&mut ids, &words.values, insert_missing)
+                } else {
+                    0
+                };
+                level.refine(&mut ids[done..], &words.values[done..], &words.nulls, insert_missing);
+                continue;
+            }
+            let dictionary = vector.small_dictionary();
+            let value =
+                |pos: usize| dictionary.map_or_else(|| vector.value(pos), |it| it.1[pos].clone());
+            let count = dictionary.map_or(len, |it| it.1.len());
+            let words: Vec<i64> =
+                (0..count).map(|pos| level.encode(value(pos), insert_missing)).collect();
+            level.refine(&mut ids, &gather(&words, dictionary.map(|it| it.0)), &[], insert_missing);
+        }
+        ids
+    }
+}

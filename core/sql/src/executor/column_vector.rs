@@ -1,0 +1,225 @@
+//! Column vectors.
+
+use super::KeyInterner;
+use crate::value::{Decimal, Value};
+use alloc::borrow::Cow;
+use alloc::vec::Vec;
+
+/// Interpretation of a 64-bit word.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum PrimitiveType {
+    #[default]
+    Integer,
+    /// A mantissa with this scale.
+    Decimal(u16),
+    Date,
+    Timestamp,
+    TimestampTz,
+    /// IEEE 754 bits. The only type whose words do not sort like its values.
+    Real,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct PrimitiveVector<'b> {
+    pub(super) data_type: PrimitiveType,
+    /// Upper bound on magnitudes; rules out overflow once per vector.
+    pub(super) max_abs: u64,
+    pub(super) values: Cow<'b, [i64]>,
+    /// Empty if no value is NULL.
+    pub(super) nulls: Cow<'b, [bool]>,
+}
+
+#[derive(Clone, Debug)]
+pub enum ColumnVector<'b> {
+    Primitive(PrimitiveVector<'b>),
+    /// Codes and a dictionary, which may contain duplicates.
+    Dictionary(Cow<'b, [u32]>, Cow<'b, [Value]>),
+}
+
+impl PrimitiveType {
+    pub(super) fn encode(value: &Value) -> Option<(Self, i64)> {
+        Some(match value {
+            Value::Integer(number) => (Self::Integer, *number),
+            Value::Numeric(Decimal::Short(mantissa, scale)) => (Self::Decimal(*scale), *mantissa),
+            Value::Date(day) => (Self::Date, (*day).into()),
+            Value::Timestamp(micros) => (Self::Timestamp, *micros),
+            Value::TimestampTz(micros) => (Self::TimestampTz, *micros),
+            Value::Real(number) => (Self::Real, number.to_bits() as i64),
+            _ => return None,
+        })
+    }
+
+    pub(super) fn decode(self, word: i64) -> Value {
+        match self {
+            Self::Integer => Value::Integer(word),
+            Self::Decimal(scale) => Value::Numeric(Decimal::Short(word, scale)),
+            Self::Date => Value::Date(word as i32),
+            Self::Timestamp => Value::Timestamp(word),
+            Self::TimestampTz => Value::TimestampTz(word),
+            Self::Real => Value::Real(f64::from_bits(word as u64)),
+        }
+    }
+}
+
+#[inline(always)]
+pub(super) fn is_null(nulls: &[bool], pos: usize) -> bool {
+    pos < nulls.len() && nulls[pos]
+}
+
+/// Applies a selection vector. `None` selects everything; an empty input stays empty.
+pub(super) fn gather<'b, T: Copy + Default>(
+    all: &'b [T],
+    selection: Option<&[u32]>,
+) -> Cow<'b, [T]> {
+    let Some(selection) = selection.filter(|_| !all.is_empty()) else { return Cow::Borrowed(all) };
+    let mut found = alloc::vec![T::default(); selection.len()];
+    let out = &mut found[..];
+    for pos in 0..selection.len() {
+        out[pos] = all[selection[pos] as usize];
+    }
+    found.into()
+}
+
+impl PrimitiveVector<'static> {
+    /// `None` unless all non-null values share a primitive type.
+    pub(super) fn from_values(values: &[Value]) -> Option<Self> {
+        let (mut data_type, mut max_abs) = (None, 0);
+        let (mut words, mut nulls) = (Vec::with_capacity(values.len()), Vec::new());
+        for value in values {
+            let mut word = 0;
+            if value.is_null() {
+                nulls.resize(values.len(), false);
+                nulls[words.len()] = true;
+            } else {
+                let kind;
+                (kind, word) = PrimitiveType::encode(value)?;
+                if *data_type.get_or_insert(kind) != kind {
+                    return None;
+                }
+            }
+            max_abs = word.unsigned_abs().max(max_abs);
+            words.push(word);
+        }
+        let data_type = data_type.unwrap_or_default();
+        Some(Self { data_type, max_abs, values: words.into(), nulls: nulls.into() })
+    }
+}
+
+impl Default for ColumnVector<'_> {
+    fn default() -> Self {
+        Self::Primitive(PrimitiveVector::default())
+    }
+}
+
+impl ColumnVector<'static> {
+    pub(super) fn from_values(values: Vec<Value>) -> Self {
+        PrimitiveVector::from_values(&values)
+            .map_or_else(|| Self::identity_dictionary(values), Self::Primitive)
+    }
+
+    fn identity_dictionary(values: Vec<Value>) -> Self {
+        Self::Dictionary((0..values.len() as u32).collect(), values.into())
+    }
+
+    /// Deduplicates low-cardinality text and booleans, for repeated scans.
+    #[must_use]
+    pub fn dictionary_encode(values: Vec<Value>) -> Self {
+        let (mut keys, mut codes) = (KeyInterner::default(), Vec::new());
+        for value in &values {
+            let is_plain = matches!(value, Value::Text(_) | Value::Boolean(_) | Value::Null);
+            if !is_plain || keys.len() > 256 + codes.len() / 8 {
+                return Self::from_values(values);
+            }
+            codes.push(keys.intern(core::slice::from_ref(value)).0 as u32);
+        }
+        let dictionary = (0..keys.len()).map(|number| keys.key(number)[0].clone());
+        Self::Dictionary(codes.into(), dictionary.collect())
+    }
+
+    pub(super) fn append(&mut self, other: &ColumnVector<'_>) {
+        if let (Self::Primitive(this), ColumnVector::Primitive(other)) = (&mut *self, other) {
+            let old_len = this.values.len();
+            if old_len == 0 {
+                this.data_type = other.data_type;
+            }
+            if this.data_type == other.data_type
+                || !other.nulls.is_empty() && !other.nulls.contains(&false)
+            {
+                this.max_abs = this.max_abs.max(other.max_abs);
+                this.values.to_mut().extend_from_slice(&other.values);
+                if this.nulls.len() + other.nulls.len() > 0 {
+                    let nulls = this.nulls.to_mut();
+                    nulls.resize(old_len, false);
+                    nulls.extend_from_slice(&other.nulls);
+                    nulls.resize(this.values.len(), false);
+                }
+                return;
+            }
+        }
+        if let Self::Primitive(this) = &*self {
+            *self = Self::identity_dictionary(
+                (0..this.values.len()).map(|pos| self.value(pos)).collect(),
+            );
+        }
+        let Self::Dictionary(codes, dictionary) = self else { return };
+        let (codes, dictionary) = (codes.to_mut(), dictionary.to_mut());
+        if let Some((other_codes, values)) = other.small_dictionary() {
+            let from = dictionary.len() as u32;
+            codes.extend(other_codes.iter().map(|code| from + code));
+            dictionary.extend_from_slice(values);
+            return;
+        }
+        for pos in 0..other.len() {
+            codes.push(dictionary.len() as u32);
+            dictionary.push(other.value(pos));
+        }
+    }
+}
+
+impl ColumnVector<'_> {
+    fn len(&self) -> usize {
+        match self {
+            Self::Primitive(words) => words.values.len(),
+            Self::Dictionary(codes, _) => codes.len(),
+        }
+    }
+
+    pub(super) fn value(&self, pos: usize) -> Value {
+        match self {
+            Self::Primitive(words) if is_null(&words.nulls, pos) => Value::Null,
+            Self::Primitive(words) => words.data_type.decode(words.values[pos]),
+            Self::Dictionary(codes, dictionary) => dictionary[codes[pos] as usize].clone(),
+        }
+    }
+
+    pub(super) fn is_null(&self, pos: usize) -> bool {
+        match self {
+            Self::Primitive(words) => is_null(&words.nulls, pos),
+            Self::Dictionary(codes, dictionary) => dictionary[codes[pos] as usize].is_null(),
+        }
+    }
+
+    /// Codes and dictionary, if evaluating per entry is cheaper than per row.
+    pub(super) fn small_dictionary(&self) -> Option<(&[u32], &[Value])> {
+        match self {
+            Self::Dictionary(codes, dictionary) if dictionary.len() < codes.len() => {
+                Some((codes, dictionary))
+            }
+            _ => None,
+        }
+    }
+
+    pub(super) fn select(&self, selection: Option<&[u32]>) -> ColumnVector<'_> {
+        match self {
+            Self::Primitive(words) => ColumnVector::Primitive(PrimitiveVector {
+                data_type: words.data_type,
+                max_abs: words.max_abs,
+                values: gather(&words.values, selection),
+                nulls: gather(&words.nulls, selection),
+            }),
+            Self::Dictionary(codes, dictionary) => {
+                ColumnVector::Dictionary(gather(codes, selection), Cow::Borrowed(dictionary))
+            }
+        }
+    }
+}

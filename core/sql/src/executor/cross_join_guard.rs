@@ -1,0 +1,46 @@
+//! Rejects cross joins certain to exceed the row limit.
+
+use super::{Executor, PhysicalPlan};
+use crate::error::SqlResult;
+use crate::shard::AccessPath;
+
+impl Executor<'_> {
+    /// Valid only if all rows of `step` will be consumed.
+    pub(super) fn check_cross_join(&self, step: &PhysicalPlan) -> SqlResult<()> {
+        match step {
+            PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {
+                self.check_cross_join(input)
+            }
+            PhysicalPlan::Join(join) if join.keys.is_empty() => {
+                let pairs = self.min_rows(&join.left).saturating_mul(self.min_rows(&join.right));
+                if pairs > self.meter.max_rows { Err(self.row_limit_error()) } else { Ok(()) }
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn min_rows(&self, step: &PhysicalPlan) -> u64 {
+        let rows = match step {
+            PhysicalPlan::Project(input, _) => return self.min_rows(input),
+            PhysicalPlan::Join(join) if join.keys.is_empty() && join.on.is_empty() => {
+                return self.min_rows(&join.left).saturating_mul(self.min_rows(&join.right));
+            }
+            PhysicalPlan::Series(parts)
+                if !parts.iter().any(super::batch::has_correlated_subquery) =>
+            {
+                match self.series_bounds(parts) {
+                    Ok(Some([from, to, 1])) if from <= to => return to.abs_diff(from),
+                    _ => None,
+                }
+            }
+            PhysicalPlan::StageOutput(stage) => {
+                self.stage_output(*stage).ok().map(|it| it.rows().len())
+            }
+            PhysicalPlan::Scan(table, AccessPath::FullScan) => {
+                self.store.and_then(|it| it.partition(table)).map(|it| it.min_row_count())
+            }
+            _ => None,
+        };
+        rows.unwrap_or(0) as u64
+    }
+}

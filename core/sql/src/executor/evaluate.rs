@@ -1,0 +1,371 @@
+//! Row-at-a-time expression evaluation.
+
+use super::{ColumnSlot, Executor, OuterRow, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
+use crate::dialect::Dialect;
+use crate::error::{SqlError, SqlResult};
+use crate::operator::{BinaryOp, Comparison};
+use crate::plan::{Expr, Function};
+use crate::value::{
+    Type, Value, apply_numeric_affinity, binary_op, cast, check_integer_range, coerce_to_number,
+    like, negate,
+};
+use alloc::format;
+
+pub fn evaluate_constant(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
+    let meter = ResourceMeter::new(crate::limits::DEFAULT_WORK_LIMIT);
+    let executor =
+        Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
+    executor.evaluate(expr, &[])
+}
+
+fn compare(op: Comparison, one: &Value, other: &Value) -> Option<bool> {
+    (!one.is_null() && !other.is_null()).then(|| op.holds(one.cmp(other)))
+}
+
+fn negate_if(truth: Option<bool>, negated: bool) -> Option<bool> {
+    truth.map(|it| it != negated)
+}
+
+impl Executor<'_> {
+    /// Borrows columns and literals; evaluates anything else into `scratch`.
+    fn evaluate_ref<'v>(
+        &self,
+        expr: &'v PhysicalExpr,
+        row: &'v [Value],
+        scratch: &'v mut Value,
+    ) -> SqlResult<&'v Value> {
+        match expr {
+            Expr::Column(ColumnSlot::Local(pos)) if *pos < row.len() => return Ok(&row[*pos]),
+            Expr::Literal(value) => return Ok(value),
+            _ => {}
+        }
+        *scratch = self.evaluate(expr, row)?;
+        Ok(scratch)
+    }
+
+    fn is_true(&self, value: &Value) -> SqlResult<Option<bool>> {
+        match value {
+            Value::Null => Ok(None),
+            Value::Boolean(truth) => Ok(Some(*truth)),
+            value if self.dialect.is_sqlite() => {
+                Ok(Some(coerce_to_number(value).cmp(&Value::Integer(0)).is_ne()))
+            }
+            value => {
+                let message =
+                    format!("a condition is true or false, not {}", value.to_text(self.dialect));
+                Err(SqlError::new(message))
+            }
+        }
+    }
+
+    /// Three-valued logic: `None` is UNKNOWN.
+    pub fn evaluate_predicate(
+        &self,
+        expr: &PhysicalExpr,
+        row: &[Value],
+    ) -> SqlResult<Option<bool>> {
+        let (mut a, mut b, mut c) = (Value::Null, Value::Null, Value::Null);
+        Ok(match expr {
+            Expr::Compare(op, operands) => {
+                let one = self.evaluate_ref(&operands.0, row, &mut a)?;
+                compare(*op, one, self.evaluate_ref(&operands.1, row, &mut b)?)
+            }
+            Expr::And(parts) => return self.short_circuit(parts, row, false),
+            Expr::Or(parts) => return self.short_circuit(parts, row, true),
+            Expr::Not(it) => self.evaluate_predicate(it, row)?.map(|truth| !truth),
+            Expr::IsNull(it, negated) => {
+                Some(self.evaluate_ref(it, row, &mut a)?.is_null() != *negated)
+            }
+            Expr::IsTruth(it, truth, negated) => {
+                Some((self.evaluate_predicate(it, row)? == Some(*truth)) != *negated)
+            }
+            Expr::IsDistinct(operands, negated) => {
+                let one = self.evaluate_ref(&operands.0, row, &mut a)?;
+                Some((one != self.evaluate_ref(&operands.1, row, &mut b)?) != *negated)
+            }
+            Expr::Between(operands, negated) => {
+                let value = self.evaluate_ref(&operands.0, row, &mut a)?;
+                let low = compare(
+                    Comparison::GreaterEqual,
+                    value,
+                    self.evaluate_ref(&operands.1, row, &mut b)?,
+                );
+                let high = compare(
+                    Comparison::LessEqual,
+                    value,
+                    self.evaluate_ref(&operands.2, row, &mut c)?,
+                );
+                let within = match (low, high) {
+                    (Some(false), _) | (_, Some(false)) => Some(false),
+                    (Some(true), Some(true)) => Some(true),
+                    _ => None,
+                };
+                negate_if(within, *negated)
+            }
+            Expr::In(it, list, negated) => {
+                if list.is_empty() {
+                    return Ok(Some(*negated));
+                }
+                let value = self.evaluate_ref(it, row, &mut a)?;
+                if value.is_null() {
+                    return Ok(None);
+                }
+                let mut found = Some(false);
+                for one in list {
+                    let one = self.evaluate_ref(one, row, &mut b)?;
+                    if one.is_null() {
+                        found = None;
+                    } else if one == value {
+                        found = Some(true);
+                        break;
+                    }
+                }
+                negate_if(found, *negated)
+            }
+            Expr::InSubquery(it, query, negated) => {
+                let value = self.evaluate_ref(it, row, &mut a)?;
+                negate_if(self.is_in(value, query, row)?, *negated)
+            }
+            Expr::Like(operands, op) => {
+                let text = self.evaluate_ref(&operands.0, row, &mut a)?;
+                let pattern = self.evaluate_ref(&operands.1, row, &mut b)?;
+                let escape = match &operands.2 {
+                    Some(escape) => match self.evaluate_ref(escape, row, &mut c)? {
+                        Value::Null => return Ok(None),
+                        escape => escape.to_text(self.dialect).chars().next(),
+                    },
+                    None if self.dialect.is_sqlite() => None,
+                    None => Some('\\'),
+                };
+                let is_match = match (text, pattern) {
+                    (Value::Null, _) | (_, Value::Null) => None,
+                    (Value::Text(text), Value::Text(pattern)) => {
+                        // Long strings count toward cancellation checks.
+                        if text.len() >= 1 << 10 {
+                            super::report_progress(self.meter.budget, text.len() as u64 / 16)?;
+                        }
+                        Some(like(text, pattern, escape, op.case_insensitive))
+                    }
+                    (text, pattern) => {
+                        let (text, pattern) =
+                            (text.to_text(self.dialect), pattern.to_text(self.dialect));
+                        Some(like(&text, &pattern, escape, op.case_insensitive))
+                    }
+                };
+                negate_if(is_match, op.negated)
+            }
+            Expr::Exists(query) => Some(match query {
+                SubPlan::Materialized(stage) => !self.stage_output(*stage)?.rows().is_empty(),
+                SubPlan::Correlated(step, _) => {
+                    let mut found = false;
+                    let outer = OuterRow { row, parent: self.outer };
+                    Executor { outer: Some(&outer), ..*self }.execute(step, &mut |_| {
+                        found = true;
+                        Ok(RowFlow::Stop)
+                    })?;
+                    found
+                }
+            }),
+            _ => {
+                let value = self.evaluate_ref(expr, row, &mut a)?;
+                return self.is_true(value);
+            }
+        })
+    }
+
+    /// AND if `decisive` is false, OR if it is true.
+    fn short_circuit(
+        &self,
+        parts: &[PhysicalExpr],
+        row: &[Value],
+        decisive: bool,
+    ) -> SqlResult<Option<bool>> {
+        let mut result = Some(!decisive);
+        for part in parts {
+            match self.evaluate_predicate(part, row)? {
+                Some(truth) if truth == decisive => return Ok(Some(decisive)),
+                Some(_) => {}
+                None => result = None,
+            }
+        }
+        Ok(result)
+    }
+
+    fn is_in(&self, value: &Value, query: &SubPlan, row: &[Value]) -> SqlResult<Option<bool>> {
+        let step = match query {
+            SubPlan::Materialized(stage) => return Ok(self.stage_output(*stage)?.contains(value)),
+            SubPlan::Correlated(step, _) => step,
+        };
+        let mut found = Some(false);
+        let outer = OuterRow { row, parent: self.outer };
+        Executor { outer: Some(&outer), ..*self }.execute(step, &mut |row| {
+            let one = row.values.first().unwrap_or(&Value::Null);
+            if one.is_null() || value.is_null() {
+                found = None;
+            } else if one == value {
+                found = Some(true);
+                return Ok(RowFlow::Stop);
+            }
+            Ok(RowFlow::Continue)
+        })?;
+        Ok(found)
+    }
+
+    pub fn evaluate(&self, expr: &PhysicalExpr, row: &[Value]) -> SqlResult<Value> {
+        match expr {
+            Expr::Literal(value) => Ok(value.clone()),
+            Expr::Column(ColumnSlot::Local(pos)) => {
+                Ok(row.get(*pos).cloned().unwrap_or(Value::Null))
+            }
+            Expr::Column(ColumnSlot::Outer(up, pos)) => {
+                let mut outer = self.outer;
+                for _ in 0..*up {
+                    outer = outer.and_then(|it| it.parent);
+                }
+                outer
+                    .and_then(|it| it.row.get(*pos))
+                    .cloned()
+                    .ok_or_else(|| SqlError::new("a query within a row was run without that row"))
+            }
+            Expr::Chain(first, rest) => {
+                let mut scratch = Value::Null;
+                let mut value = self.evaluate(first, row)?;
+                for (infix, next) in rest {
+                    let next = self.evaluate_ref(next, row, &mut scratch)?;
+                    value = self.charge_value(binary_op(*infix, &value, next, self.dialect)?)?;
+                }
+                Ok(value)
+            }
+            Expr::Negate(it) => negate(&self.evaluate(it, row)?, self.dialect),
+            Expr::BitNot(it) => match self.evaluate(it, row)? {
+                Value::Null => Ok(Value::Null),
+                value => match cast(&value, Type::BigInt, self.dialect)? {
+                    Value::Integer(number) => Ok(Value::Integer(!number)),
+                    other => Ok(other),
+                },
+            },
+            Expr::Case(operand, arms, otherwise) => {
+                let operand = operand.as_ref().map(|it| self.evaluate(it, row)).transpose()?;
+                for (when, then) in arms {
+                    let is_match = match &operand {
+                        Some(operand) => {
+                            compare(Comparison::Equal, operand, &self.evaluate(when, row)?)
+                        }
+                        None => self.evaluate_predicate(when, row)?,
+                    };
+                    if is_match == Some(true) {
+                        return self.evaluate(then, row);
+                    }
+                }
+                otherwise.as_ref().map_or(Ok(Value::Null), |it| self.evaluate(it, row))
+            }
+            Expr::Cast(it, kind) => cast(&self.evaluate(it, row)?, *kind, self.dialect),
+            Expr::Coerce(it, kind) if !self.dialect.is_sqlite() => {
+                self.evaluate_range_checked(it, *kind, row)
+            }
+            Expr::Coerce(it, kind) => {
+                let value = self.evaluate(it, row)?;
+                Ok(match (&value, *kind) {
+                    (Value::Integer(_) | Value::Real(_), Type::Text) => {
+                        Value::Text(value.to_text(self.dialect).into())
+                    }
+                    (_, Type::Text) => value,
+                    _ => apply_numeric_affinity(&value),
+                })
+            }
+            // COALESCE evaluates lazily.
+            Expr::Call(Function::Coalesce, args) => {
+                for it in args {
+                    let value = self.evaluate(it, row)?;
+                    if !value.is_null() {
+                        return Ok(value);
+                    }
+                }
+                Ok(Value::Null)
+            }
+            Expr::Call(function, args) => {
+                let mut values = smallvec::SmallVec::<[Value; 4]>::new();
+                for it in args {
+                    values.push(self.evaluate(it, row)?);
+                }
+                self.charge_value(super::function::call(*function, &values, self.dialect)?)
+            }
+            Expr::ScalarSubquery(query) => self.scalar_subquery(query, row),
+            _ => Ok(match self.evaluate_predicate(expr, row)? {
+                None => Value::Null,
+                Some(truth) if self.dialect.is_sqlite() => Value::Integer(truth.into()),
+                Some(truth) => Value::Boolean(truth),
+            }),
+        }
+    }
+
+    /// Charges long strings against the memory limit.
+    fn charge_value(&self, value: Value) -> SqlResult<Value> {
+        match &value {
+            Value::Text(text) if text.len() > 1024 => self.charge_memory(text.len() / 8)?,
+            Value::Bytes(bytes) if bytes.len() > 1024 => self.charge_memory(bytes.len() / 8)?,
+            _ => {}
+        }
+        Ok(value)
+    }
+
+    /// Checks each intermediate integer against the range of `kind`.
+    fn evaluate_range_checked(
+        &self,
+        expr: &PhysicalExpr,
+        kind: Type,
+        row: &[Value],
+    ) -> SqlResult<Value> {
+        let Expr::Chain(first, rest) = expr else {
+            return check_integer_range(self.evaluate(expr, row)?, kind);
+        };
+        let mut scratch = Value::Null;
+        let mut value = self.evaluate(first, row)?;
+        for (infix, next) in rest {
+            let next = self.evaluate_ref(next, row, &mut scratch)?;
+            value = binary_op(*infix, &value, next, self.dialect)?;
+            // A left shift truncates instead of overflowing.
+            value = match value {
+                Value::Integer(bits) if *infix == BinaryOp::ShiftLeft => {
+                    let is_small = kind == Type::SmallInt;
+                    Value::Integer(if is_small {
+                        (bits as i16).into()
+                    } else {
+                        (bits as i32).into()
+                    })
+                }
+                value => check_integer_range(value, kind)?,
+            };
+        }
+        Ok(value)
+    }
+
+    /// The only value of a query; NULL if it has no row.
+    fn scalar_subquery(&self, query: &SubPlan, row: &[Value]) -> SqlResult<Value> {
+        let mut value = None;
+        let is_sqlite = self.dialect.is_sqlite();
+        let mut take = |row: &[Value]| {
+            if value.is_some() {
+                let message = "a query in an expression gives more than one row";
+                return Err(SqlError::new(message).hint("LIMIT 1, or an aggregate, makes it one"));
+            }
+            value = Some(row.first().cloned().unwrap_or(Value::Null));
+            Ok(if is_sqlite { RowFlow::Stop } else { RowFlow::Continue })
+        };
+        match query {
+            SubPlan::Materialized(stage) => {
+                for row in self.stage_output(*stage)?.rows() {
+                    if take(row)? == RowFlow::Stop {
+                        break;
+                    }
+                }
+            }
+            SubPlan::Correlated(step, _) => {
+                let outer = OuterRow { row, parent: self.outer };
+                let inner = Executor { outer: Some(&outer), ..*self };
+                inner.execute(step, &mut |row| take(row.values))?;
+            }
+        }
+        Ok(value.unwrap_or(Value::Null))
+    }
+}

@@ -1,0 +1,146 @@
+//! Hash join; a nested-loop join if there are no equi-join keys.
+
+use super::{Executor, KeyInterner, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink};
+use crate::error::SqlResult;
+use crate::value::{Row, Value};
+use alloc::vec;
+use alloc::vec::Vec;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JoinType {
+    Inner,
+    Left,
+    Full,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct HashJoin {
+    /// Probe side.
+    pub left: PhysicalPlan,
+    /// Build side.
+    pub right: PhysicalPlan,
+    pub left_width: usize,
+    pub right_width: usize,
+    /// Equi-join keys as (left, right).
+    pub keys: Vec<(PhysicalExpr, PhysicalExpr)>,
+    /// Residual predicates on the joined row.
+    pub on: Vec<PhysicalExpr>,
+    pub join_type: JoinType,
+}
+
+#[derive(Debug)]
+pub(super) struct JoinHashTable {
+    pub(super) rows: Vec<Row>,
+    pub(super) keys: KeyInterner,
+    /// First row per key ID. `next` chains rows with equal keys, up to `END`.
+    pub(super) first: Vec<u32>,
+    pub(super) next: Vec<u32>,
+}
+
+pub(super) const END: u32 = u32::MAX;
+
+impl Executor<'_> {
+    pub(super) fn join(&self, join: &HashJoin, visit: &mut RowSink<'_>) -> SqlResult<RowFlow> {
+        let table = self.build_hash_table(&join.right, &join.keys)?;
+        if table.rows.is_empty() && join.join_type == JoinType::Inner {
+            return Ok(RowFlow::Continue);
+        }
+        let mut matched =
+            vec![false; if join.join_type == JoinType::Full { table.rows.len() } else { 0 }];
+        let mut joined: Vec<Value> = Vec::with_capacity(join.left_width + join.right_width);
+        let mut key = Vec::with_capacity(join.keys.len());
+        let flow = self.execute(&join.left, &mut |left| {
+            joined.clear();
+            joined.extend_from_slice(left.values);
+            let mut pos = match table.rows.len() {
+                0 => END,
+                _ if join.keys.is_empty() => 0,
+                _ => {
+                    key.clear();
+                    for (expr, _) in &join.keys {
+                        key.push(self.evaluate(expr, left.values)?);
+                    }
+                    let is_non_null = !key.iter().any(Value::is_null);
+                    let key_id = if is_non_null { table.keys.find(&key) } else { None };
+                    key_id.map_or(END, |key_id| table.first[key_id])
+                }
+            };
+            let mut has_match = false;
+            while pos != END {
+                self.charge_rows(1)?;
+                joined.truncate(join.left_width);
+                joined.extend_from_slice(&table.rows[pos as usize]);
+                if self.satisfies(&join.on, &joined)? {
+                    has_match = true;
+                    if let Some(matched) = matched.get_mut(pos as usize) {
+                        *matched = true;
+                    }
+                    if visit(RowRef::transient(&joined))? == RowFlow::Stop {
+                        return Ok(RowFlow::Stop);
+                    }
+                }
+                pos = table.next[pos as usize];
+            }
+            if has_match || join.join_type == JoinType::Inner {
+                return Ok(RowFlow::Continue);
+            }
+            joined.truncate(join.left_width);
+            joined.resize(join.left_width + join.right_width, Value::Null);
+            visit(RowRef::transient(&joined))
+        })?;
+        if flow == RowFlow::Stop || join.join_type != JoinType::Full {
+            return Ok(flow);
+        }
+        for (row, _) in table.rows.iter().zip(&matched).filter(|(_, matched)| !**matched) {
+            joined.clear();
+            joined.resize(join.left_width, Value::Null);
+            joined.extend_from_slice(row);
+            if visit(RowRef::transient(&joined))? == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+
+    /// Hashes `source` on the right expression of each key.
+    pub(super) fn build_hash_table(
+        &self,
+        source: &PhysicalPlan,
+        keys: &[(PhysicalExpr, PhysicalExpr)],
+    ) -> SqlResult<JoinHashTable> {
+        let rows = self.collect_rows(source)?;
+        let mut table = JoinHashTable {
+            next: vec![END; rows.len()],
+            rows,
+            keys: KeyInterner::default(),
+            first: Vec::new(),
+        };
+        if keys.is_empty() {
+            for pos in 1..table.rows.len() {
+                table.next[pos - 1] = pos as u32;
+            }
+            return Ok(table);
+        }
+        let mut key = Vec::with_capacity(keys.len());
+        let mut last: Vec<u32> = Vec::new();
+        for (pos, row) in table.rows.iter().enumerate() {
+            key.clear();
+            for (_, expr) in keys {
+                key.push(self.evaluate(expr, row)?);
+            }
+            // NULL keys never match.
+            if key.iter().any(Value::is_null) {
+                continue;
+            }
+            let (key_id, is_new) = table.keys.intern(&key);
+            if is_new {
+                table.first.push(pos as u32);
+                last.push(pos as u32);
+            } else {
+                table.next[last[key_id] as usize] = pos as u32;
+                last[key_id] = pos as u32;
+            }
+        }
+        Ok(table)
+    }
+}

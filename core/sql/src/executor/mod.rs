@@ -1,0 +1,462 @@
+//! Push-based executor, shared by the gateway and the shards.
+//!
+//! Operators push borrowed rows into a sink, which may stop them early. A row is copied only when
+//! it is retained.
+
+mod aggregate;
+mod batch;
+mod batch_interner;
+mod column_vector;
+mod cross_join_guard;
+mod evaluate;
+mod frame;
+mod function;
+mod join;
+mod key_interner;
+mod lateral;
+mod probe;
+mod random;
+mod set;
+mod sketch;
+mod sort;
+mod stage_output;
+mod variance;
+mod vectorized_expr;
+mod vectorized_join;
+mod vectorized_ops;
+mod window;
+
+pub use aggregate::{AggregateMode, HashAggregate, PhysicalAggregate};
+pub use batch::visit_scanned_columns;
+pub use column_vector::ColumnVector;
+pub use evaluate::evaluate_constant;
+pub use join::{HashJoin, JoinType};
+pub use key_interner::KeyInterner;
+pub use probe::SubqueryProbe;
+pub use sort::SortColumn;
+pub use stage_output::{RowBlock, StageOutput};
+pub use window::PhysicalWindow;
+
+use super::dialect::Dialect;
+use super::error::{SqlError, SqlResult};
+use super::limits;
+use super::parse::ast::SetOperator;
+use super::plan::Expr;
+use super::shard::{AccessPath, ReadView};
+use super::value::{Row, Value};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cell::{Cell, RefCell};
+use shardlab_base::BudgetRef;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ColumnSlot {
+    /// Offset in the current row.
+    Local(usize),
+    /// Nesting depth (0 is the nearest outer row) and offset.
+    Outer(usize, usize),
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum SubPlan {
+    /// Runs per outer row, of which it references these columns.
+    Correlated(Box<PhysicalPlan>, Box<[usize]>),
+    /// Index of the stage that computed the result.
+    Materialized(usize),
+}
+
+pub type PhysicalExpr = Expr<ColumnSlot, SubPlan>;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum PhysicalPlan {
+    Values(Vec<Vec<PhysicalExpr>>),
+    Scan(String, AccessPath),
+    StageOutput(usize),
+    /// Gives the rows that match the outer row of a correlated subquery.
+    Probe(Rc<SubqueryProbe>),
+    Filter(Box<Self>, Vec<PhysicalExpr>),
+    Project(Box<Self>, Vec<PhysicalExpr>),
+    Join(Box<HashJoin>),
+    Aggregate(Box<HashAggregate>),
+    Window(Box<Self>, Vec<PhysicalWindow>),
+    /// `generate_series`: start, stop, step.
+    Series(Vec<PhysicalExpr>),
+    /// Input, keys, top-k limit.
+    Sort(Box<Self>, Vec<SortColumn>, Option<usize>),
+    /// Input, offset, count.
+    Limit(Box<Self>, u64, Option<u64>),
+    Distinct(Box<Self>),
+    DistinctOn(Box<Self>, Vec<usize>),
+    /// Input, subquery, subquery width, whether unmatched rows are preserved.
+    Lateral(Box<Self>, SubPlan, usize, bool),
+    Set(SetOperator, Vec<Self>),
+}
+
+/// Whether more rows are wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RowFlow {
+    Continue,
+    Stop,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct RowRef<'r> {
+    pub values: &'r [Value],
+    shared: Option<&'r Row>,
+}
+
+impl<'r> RowRef<'r> {
+    #[must_use]
+    pub fn shared(row: &'r Row) -> Self {
+        Self { values: row, shared: Some(row) }
+    }
+
+    #[must_use]
+    pub fn transient(values: &'r [Value]) -> Self {
+        Self { values, shared: None }
+    }
+
+    /// Copies the values only if the row is transient.
+    #[must_use]
+    pub fn materialize(&self) -> Row {
+        self.shared.map_or_else(|| self.values.into(), Rc::clone)
+    }
+}
+
+pub type RowSink<'s> = dyn FnMut(RowRef<'_>) -> SqlResult<RowFlow> + 's;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Executor<'r> {
+    pub dialect: Dialect,
+    /// Local tables; `None` at the gateway.
+    pub store: Option<ReadView<'r>>,
+    pub stage_outputs: &'r [Option<Rc<StageOutput>>],
+    pub outer: Option<&'r OuterRow<'r>>,
+    pub meter: &'r ResourceMeter,
+}
+
+const PROGRESS_INTERVAL_LOG2: u32 = 12;
+
+/// Fails if the statement has been cancelled.
+pub fn report_progress(watch: BudgetRef, rows: u64) -> SqlResult<()> {
+    match watch.is_none_or(|watch| watch.charge(u32::try_from(rows).unwrap_or(u32::MAX))) {
+        true => Ok(()),
+        false => Err(SqlError::new("stopped: nobody waits for this any more")),
+    }
+}
+
+/// Work and memory accounting for one statement on one node.
+#[derive(Clone, Debug)]
+pub struct ResourceMeter {
+    remaining: Cell<u64>,
+    max_rows: u64,
+    buffered_values: Cell<u64>,
+    probe_tables: RefCell<probe::ProbeTables>,
+    /// Set once vectorized execution has failed.
+    force_row_mode: Cell<bool>,
+    budget: BudgetRef,
+}
+
+impl ResourceMeter {
+    #[must_use]
+    pub fn new(max_rows: u64) -> Self {
+        Self::resume(max_rows, 0, 0)
+    }
+
+    /// Continues from earlier usage.
+    #[must_use]
+    pub fn resume(max_rows: u64, rows_processed: u64, buffered_values: u64) -> Self {
+        Self {
+            remaining: Cell::new(max_rows.saturating_sub(rows_processed)),
+            max_rows,
+            buffered_values: Cell::new(buffered_values),
+            probe_tables: RefCell::default(),
+            force_row_mode: Cell::new(false),
+            budget: None,
+        }
+    }
+
+    #[must_use]
+    pub fn with_watch(self, watch: BudgetRef) -> Self {
+        Self { budget: watch, ..self }
+    }
+
+    #[must_use]
+    pub fn buffered_values(&self) -> u64 {
+        self.buffered_values.get()
+    }
+
+    #[must_use]
+    pub fn rows_processed(&self) -> u64 {
+        self.max_rows - self.remaining.get()
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct OuterRow<'r> {
+    row: &'r [Value],
+    parent: Option<&'r Self>,
+}
+
+impl Executor<'_> {
+    fn charge_rows(&self, rows: usize) -> SqlResult<()> {
+        match self.meter.remaining.get().checked_sub(rows as u64) {
+            Some(remaining) => {
+                let before = self.meter.remaining.replace(remaining);
+                if (before ^ remaining) >> PROGRESS_INTERVAL_LOG2 == 0 {
+                    Ok(())
+                } else {
+                    self.report_intervals(before, remaining)
+                }
+            }
+            None => {
+                self.meter.remaining.set(0);
+                Err(self.row_limit_error())
+            }
+        }
+    }
+
+    #[cold]
+    fn report_intervals(&self, before: u64, remaining: u64) -> SqlResult<()> {
+        report_progress(
+            self.meter.budget,
+            ((before >> PROGRESS_INTERVAL_LOG2) - (remaining >> PROGRESS_INTERVAL_LOG2))
+                << PROGRESS_INTERVAL_LOG2,
+        )
+    }
+
+    fn row_limit_error(&self) -> SqlError {
+        let message = format!(
+            "stopped: this goes through more than {} rows on one node",
+            self.meter.max_rows
+        );
+        SqlError::new(message).hint("a join may lack a condition")
+    }
+
+    fn charge_memory(&self, values: usize) -> SqlResult<()> {
+        let buffered_values = self.meter.buffered_values.get() + values as u64;
+        self.meter.buffered_values.set(buffered_values);
+        if buffered_values > limits::MAX_BUFFERED_VALUES {
+            let message = format!(
+                "stopped: this needs room for more than {} values",
+                limits::MAX_BUFFERED_VALUES
+            );
+            return Err(SqlError::new(message));
+        }
+        Ok(())
+    }
+
+    pub fn collect_rows(&self, step: &PhysicalPlan) -> SqlResult<Vec<Row>> {
+        self.check_cross_join(step)?;
+        let mut rows = Vec::new();
+        let mut collect_batches = || {
+            let mut scratch = Vec::new();
+            self.for_each_batch(step, &batch::materialized_columns(step), &mut |batch| {
+                self.charge_memory(batch.len * batch.width())?;
+                rows.extend((0..batch.len).map(|pos| batch.row(pos, &mut scratch).materialize()));
+                Ok(())
+            })
+        };
+        if batch::has_join(step)
+            && self.is_vectorizable(step)
+            && self.try_vectorized(&mut collect_batches)
+        {
+            return Ok(rows);
+        }
+        rows.clear();
+        self.execute(step, &mut |row| {
+            self.charge_memory(row.values.len())?;
+            rows.push(row.materialize());
+            Ok(RowFlow::Continue)
+        })?;
+        Ok(rows)
+    }
+
+    pub fn execute(&self, step: &PhysicalPlan, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
+        match step {
+            PhysicalPlan::Values(rows) => {
+                let mut row = Vec::new();
+                for exprs in rows {
+                    row.clear();
+                    for expr in exprs {
+                        row.push(self.evaluate(expr, &[])?);
+                    }
+                    if sink(RowRef::transient(&row))? == RowFlow::Stop {
+                        return Ok(RowFlow::Stop);
+                    }
+                }
+                Ok(RowFlow::Continue)
+            }
+            PhysicalPlan::Scan(table, access) => self.scan(table, access, sink),
+            PhysicalPlan::StageOutput(stage) => {
+                let stage_output = self.stage_output(*stage)?;
+                for row in stage_output.rows() {
+                    self.charge_rows(1)?;
+                    if sink(RowRef::shared(row))? == RowFlow::Stop {
+                        return Ok(RowFlow::Stop);
+                    }
+                }
+                for block in &stage_output.blocks {
+                    for row in block.rows() {
+                        self.charge_rows(1)?;
+                        if sink(RowRef::transient(row))? == RowFlow::Stop {
+                            return Ok(RowFlow::Stop);
+                        }
+                    }
+                }
+                Ok(RowFlow::Continue)
+            }
+            PhysicalPlan::Filter(input, conditions) => {
+                if let Some(chunks) = self.filterable_chunks(input, conditions) {
+                    return self.filter_chunks(chunks, conditions, sink);
+                }
+                self.execute(input, &mut |row| {
+                    if self.satisfies(conditions, row.values)? {
+                        sink(row)
+                    } else {
+                        Ok(RowFlow::Continue)
+                    }
+                })
+            }
+            PhysicalPlan::Project(input, exprs) => {
+                let mut projected = Vec::with_capacity(exprs.len());
+                self.execute(input, &mut |row| {
+                    projected.clear();
+                    for expr in exprs {
+                        projected.push(self.evaluate(expr, row.values)?);
+                    }
+                    sink(RowRef::transient(&projected))
+                })
+            }
+            PhysicalPlan::Probe(probe) => self.probe(probe, sink),
+            PhysicalPlan::Join(join) => self.join(join, sink),
+            PhysicalPlan::Aggregate(group) => self.group(group, sink),
+            PhysicalPlan::Window(input, windows) => self.windows(input, windows, sink),
+            PhysicalPlan::Series(parts) => {
+                let Some([from, to, by]) = self.series_bounds(parts)? else {
+                    return Ok(RowFlow::Continue);
+                };
+                let mut next = Some(from);
+                while let Some(number) =
+                    next.filter(|it| if by > 0 { *it <= to } else { *it >= to })
+                {
+                    self.charge_rows(1)?;
+                    if sink(RowRef::transient(&[Value::Integer(number)]))? == RowFlow::Stop {
+                        return Ok(RowFlow::Stop);
+                    }
+                    next = number.checked_add(by);
+                }
+                Ok(RowFlow::Continue)
+            }
+            PhysicalPlan::Sort(input, keys, limit) => self.sort(input, keys, *limit, sink),
+            PhysicalPlan::Limit(input, skip, count) => {
+                let (mut skip, mut remaining) = (*skip, count.unwrap_or(u64::MAX));
+                if remaining == 0 {
+                    return Ok(RowFlow::Continue);
+                }
+                let mut stopped = false;
+                self.execute(input, &mut |row| {
+                    if skip > 0 {
+                        skip -= 1;
+                        return Ok(RowFlow::Continue);
+                    }
+                    remaining -= 1;
+                    stopped = sink(row)? == RowFlow::Stop;
+                    Ok(if stopped || remaining == 0 { RowFlow::Stop } else { RowFlow::Continue })
+                })?;
+                Ok(if stopped { RowFlow::Stop } else { RowFlow::Continue })
+            }
+            PhysicalPlan::Distinct(input) => {
+                let mut keys = KeyInterner::default();
+                self.execute(input, &mut |row| {
+                    let (_, is_new) = keys.intern(row.values);
+                    if !is_new {
+                        return Ok(RowFlow::Continue);
+                    }
+                    self.charge_memory(row.values.len())?;
+                    sink(row)
+                })
+            }
+            PhysicalPlan::DistinctOn(input, positions) => {
+                let mut keys = KeyInterner::default();
+                let mut key = Vec::with_capacity(positions.len());
+                self.execute(input, &mut |row| {
+                    key.clear();
+                    key.extend(positions.iter().map(|pos| row.values[*pos].clone()));
+                    if !keys.intern(&key).1 {
+                        return Ok(RowFlow::Continue);
+                    }
+                    self.charge_memory(key.len())?;
+                    sink(row)
+                })
+            }
+            PhysicalPlan::Lateral(input, query, width, outer) => {
+                self.lateral(input, query, *width, *outer, sink)
+            }
+            PhysicalPlan::Set(operator, inputs) => self.set_operation(*operator, inputs, sink),
+        }
+    }
+
+    fn satisfies(&self, conditions: &[PhysicalExpr], row: &[Value]) -> SqlResult<bool> {
+        for condition in conditions {
+            if self.evaluate_predicate(condition, row)? != Some(true) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn stage_output(&self, stage: usize) -> SqlResult<&StageOutput> {
+        let stage_output = self.stage_outputs.get(stage).and_then(Option::as_deref);
+        stage_output.ok_or_else(|| SqlError::new(format!("stage {stage} gave this node nothing")))
+    }
+
+    fn scan(&self, table: &str, access: &AccessPath, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
+        let part = self.store.and_then(|store| store.partition(table));
+        let Some(part) = part else {
+            return Err(SqlError::new(format!("this node has no table {table}")));
+        };
+        let mut emit = |row: &Row| {
+            self.charge_rows(1)?;
+            sink(RowRef::shared(row))
+        };
+        if let AccessPath::Batch { index, stage, key_positions: positions } = access {
+            let mut seen = KeyInterner::default();
+            for row in self.stage_output(*stage)?.rows() {
+                let key: Vec<Value> = positions.iter().map(|pos| row[*pos].clone()).collect();
+                if seen.intern(&key).1
+                    && part.scan_index(*index, &key, None, None, &mut emit)? == RowFlow::Stop
+                {
+                    return Ok(RowFlow::Stop);
+                }
+            }
+            return Ok(RowFlow::Continue);
+        }
+        let AccessPath::Index(index, ranges) = access else {
+            return part.scan(&mut emit);
+        };
+        for range in ranges {
+            let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<Vec<Value>> {
+                exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
+            };
+            let (equal, low, high) = (
+                evaluate_all(&range.equal)?,
+                evaluate_all(&range.low)?,
+                evaluate_all(&range.high)?,
+            );
+            // A NULL bound matches nothing.
+            if equal.iter().chain(&low).chain(&high).any(Value::is_null) {
+                continue;
+            }
+            if part.scan_index(*index, &equal, low.first(), high.first(), &mut emit)?
+                == RowFlow::Stop
+            {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+}

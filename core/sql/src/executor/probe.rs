@@ -1,0 +1,134 @@
+//! A correlated subquery finds its rows in a hash table that is built once, instead of reading all for each outer row.
+
+use super::join::{END, JoinHashTable};
+use super::vectorized_join::JoinIndex;
+use super::{
+    ColumnSlot, ColumnVector, Executor, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink,
+};
+use crate::error::SqlResult;
+use crate::operator::Comparison;
+use crate::plan::Expr;
+use crate::shard::AccessPath;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct SubqueryProbe {
+    /// The source, which is the same for all outer rows.
+    pub(super) input: PhysicalPlan,
+    /// Equality keys as (outer, inner).
+    pub(super) keys: Vec<(PhysicalExpr, PhysicalExpr)>,
+}
+
+pub(super) type ProbeTables = Vec<(Rc<SubqueryProbe>, ProbeTable)>;
+
+#[derive(Clone, Debug)]
+pub(super) enum ProbeTable {
+    Rows(Rc<JoinHashTable>),
+    /// Rows stay in their chunks; the vector holds each chunk's starting offset.
+    Chunks(JoinIndex, Vec<usize>),
+}
+
+impl SubqueryProbe {
+    /// The probe yields a superset of the matches; the caller must still filter.
+    #[must_use]
+    pub fn from_predicates(input: &PhysicalPlan, conditions: &[PhysicalExpr]) -> Option<Self> {
+        let key = |condition: &PhysicalExpr| {
+            let Expr::Compare(Comparison::Equal, operands) = condition else { return None };
+            match &**operands {
+                (
+                    outer @ Expr::Column(ColumnSlot::Outer(..)),
+                    local @ Expr::Column(ColumnSlot::Local(_)),
+                )
+                | (
+                    local @ Expr::Column(ColumnSlot::Local(_)),
+                    outer @ Expr::Column(ColumnSlot::Outer(..)),
+                ) => Some((outer.clone(), local.clone())),
+                _ => None,
+            }
+        };
+        let keys: Vec<_> = conditions.iter().filter_map(key).collect();
+        let is_uncorrelated = matches!(
+            input,
+            PhysicalPlan::Scan(_, AccessPath::FullScan) | PhysicalPlan::StageOutput(_)
+        );
+        (is_uncorrelated && !keys.is_empty()).then(|| Self { input: input.clone(), keys })
+    }
+}
+
+impl Executor<'_> {
+    pub(super) fn probe(
+        &self,
+        probe: &Rc<SubqueryProbe>,
+        visit: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let (table_index, tables) = (self.ensure_probe_table(probe)?, &self.meter.probe_tables);
+        let key = probe.keys.iter().map(|(outer, _)| self.evaluate(outer, &[]));
+        let key = key.collect::<SqlResult<Vec<_>>>()?;
+        let mut pos = match &mut tables.borrow_mut()[table_index].1 {
+            ProbeTable::Rows(table) => {
+                table.keys.find(&key).map_or(END, |number| table.first[number])
+            }
+            ProbeTable::Chunks(index, _) => {
+                let vectors: Vec<_> =
+                    key.into_iter().map(|it| ColumnVector::from_values(vec![it])).collect();
+                index.first_matches(&vectors, 1)[0]
+            }
+        };
+        let chunks = self.chunks(&probe.input).unwrap_or_default();
+        while pos != END {
+            self.charge_rows(1)?;
+            // Release the borrow before emitting: the sink may build another table.
+            let (number, guard) = (pos as usize, tables.borrow());
+            let is_stopped = match &guard[table_index].1 {
+                ProbeTable::Rows(table) => {
+                    let row = Rc::clone(&table.rows[number]);
+                    pos = table.next[number];
+                    drop(guard);
+                    visit(RowRef::shared(&row))?
+                }
+                ProbeTable::Chunks(index, offsets) => {
+                    let chunk = offsets.partition_point(|it| *it <= number) - 1;
+                    let row = &chunks[chunk].rows[number - offsets[chunk]];
+                    pos = index.next[number];
+                    drop(guard);
+                    visit(RowRef::shared(row))?
+                }
+            } == RowFlow::Stop;
+            if is_stopped {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+
+    /// Builds the table on first use and returns its index.
+    fn ensure_probe_table(&self, probe: &Rc<SubqueryProbe>) -> SqlResult<usize> {
+        let tables = &self.meter.probe_tables;
+        if let Some(pos) = tables.borrow().iter().position(|it| Rc::ptr_eq(&it.0, probe)) {
+            return Ok(pos);
+        }
+        let mut table = None;
+        if let Some(chunks) = self.chunks(&probe.input) {
+            self.try_vectorized(&mut || {
+                let mut offsets = vec![0];
+                chunks
+                    .iter()
+                    .for_each(|it| offsets.push(offsets[offsets.len() - 1] + it.rows.len()));
+                table = Some(ProbeTable::Chunks(
+                    self.build_join_index(&probe.input, &[], &probe.keys)?.1,
+                    offsets,
+                ));
+                Ok(())
+            });
+        }
+        let table = match table {
+            Some(table) => table,
+            None => ProbeTable::Rows(self.build_hash_table(&probe.input, &probe.keys)?.into()),
+        };
+        let mut tables = tables.borrow_mut();
+        tables.push((Rc::clone(probe), table));
+        Ok(tables.len() - 1)
+    }
+}

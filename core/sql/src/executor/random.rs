@@ -1,0 +1,55 @@
+//! Data generators: `uniform(i, 1, 100)`, `zipf(i, 1000, 1.1)`.
+//!
+//! The arguments seed the RNG, so equal arguments give equal results on every node.
+
+use crate::dialect::Dialect;
+use crate::error::{SqlError, SqlResult};
+use crate::value::{Type, Value, cast};
+use shardlab_base::Rng;
+use shardlab_base::fixed::{ONE, exp2, log2};
+use shardlab_base::hash::StableHasher;
+
+fn rng(args: &[Value]) -> Rng {
+    Rng::derive(args.iter().fold(0_u64, |seed, it| StableHasher::of(&(seed, it))), 0)
+}
+
+/// An integer in an inclusive range.
+pub(super) fn uniform(args: &[Value]) -> SqlResult<Value> {
+    match args {
+        [_, Value::Integer(low), Value::Integer(high)] if low <= high => {
+            let count = u128::from(high.abs_diff(*low)) + 1;
+            let offset = (u128::from(rng(args).next_u64()) * count) >> 64;
+            Ok(Value::Integer(low.wrapping_add_unsigned(offset as u64)))
+        }
+        _ => Err(SqlError::new("uniform takes a seed and two whole numbers, the lower one first")),
+    }
+}
+
+/// A rank in `1..=count` with probability proportional to 1 / k^skew.
+///
+/// Uses rejection sampling with an envelope that is constant between powers of two.
+pub(super) fn zipf(args: &[Value]) -> SqlResult<Value> {
+    let skew = args.get(2).map(|it| cast(it, Type::Real, Dialect::Postgres));
+    let (Some(&Value::Integer(count @ 1..)), Some(Ok(Value::Real(skew @ 0.0..=4.0)))) =
+        (args.get(1), skew)
+    else {
+        return Err(SqlError::new("zipf takes a seed, a count from 1 on, and a skew from 0 to 4"));
+    };
+    let (mut rng, one) = (rng(args), ONE as f64);
+    let ratio = exp2(((1.0 - skew) * one) as i64) as f64 / one;
+    let weights = core::iter::successors(Some(1.0), |it| Some(it * ratio));
+    let total: f64 = weights.clone().take(count.ilog2() as usize + 1).sum();
+    loop {
+        let mut remaining = total * rng.below(ONE) as f64 / one;
+        let passed = weights.clone().take(count.ilog2() as usize).take_while(|weight| {
+            remaining -= weight;
+            remaining >= 0.0
+        });
+        let first = 1_u64 << passed.count();
+        let rank = first + rng.below(first);
+        let acceptance = exp2((-skew * (log2(rank) - log2(first)) as f64) as i64);
+        if rank <= count as u64 && rng.below(ONE) < acceptance {
+            return Ok(Value::Integer(rank as i64));
+        }
+    }
+}

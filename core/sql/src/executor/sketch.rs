@@ -1,0 +1,51 @@
+//! `approx_count_distinct`: shards send a HyperLogLog sketch instead of their values. Merged sketches are the sketch of all
+//! values, so the estimate does not depend on where rows lie.
+
+use crate::value::Value;
+use shardlab_base::hash::{StableHasher, mix};
+use shardlab_base::sketch::HyperLogLog;
+
+/// Gives a standard error of 1.6%.
+const REGISTERS: usize = 4_096;
+
+/// Size of a sketch for the memory limit, in values.
+pub(super) const MEMORY_CHARGE: usize = REGISTERS / 16;
+
+#[derive(Clone, Debug)]
+pub(super) struct Sketch(HyperLogLog);
+
+impl Sketch {
+    pub(super) fn new() -> Self {
+        Self(HyperLogLog::new(REGISTERS.ilog2()))
+    }
+
+    pub(super) fn add(&mut self, value: &Value) {
+        self.0.add(mix(StableHasher::of(value)));
+    }
+
+    /// The shorter of a dense and a sparse (16-bit index, rank) encoding.
+    pub(super) fn partial(&self) -> Value {
+        let set = self.0.registers().iter().enumerate().filter(|(_, rank)| **rank > 0);
+        if set.clone().count() * 3 >= REGISTERS {
+            return Value::Bytes(self.0.registers().into());
+        }
+        Value::Bytes(set.flat_map(|(pos, rank)| [(pos >> 8) as u8, pos as u8, *rank]).collect())
+    }
+
+    pub(super) fn merge(&mut self, partial: &Value) {
+        let Value::Bytes(bytes) = partial else { return };
+        if bytes.len() == REGISTERS {
+            return bytes
+                .iter()
+                .enumerate()
+                .for_each(|(pos, rank)| self.0.merge_register(pos, *rank));
+        }
+        for set in bytes.chunks_exact(3) {
+            self.0.merge_register(usize::from(set[0]) << 8 | usize::from(set[1]), set[2]);
+        }
+    }
+
+    pub(super) fn result(&self) -> Value {
+        Value::Integer(self.0.count() as i64)
+    }
+}

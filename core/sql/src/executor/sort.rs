@@ -1,0 +1,166 @@
+//! Stable sort, top-k and k-way merge.
+
+use super::batch::has_join;
+use super::{Executor, PhysicalPlan, RowFlow, RowRef, RowSink};
+use crate::error::SqlResult;
+use crate::value::{Row, Value};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SortColumn {
+    pub pos: usize,
+    pub descending: bool,
+    pub nulls_first: bool,
+}
+
+fn compare(left: &[Value], right: &[Value], keys: &[SortColumn]) -> Ordering {
+    for key in keys {
+        let (Some(left), Some(right)) = (left.get(key.pos), right.get(key.pos)) else { continue };
+        let order = compare_values(left, right, key.descending, key.nulls_first);
+        if order.is_ne() {
+            return order;
+        }
+    }
+    Ordering::Equal
+}
+
+pub(super) fn compare_values(
+    left: &Value,
+    right: &Value,
+    descending: bool,
+    nulls_first: bool,
+) -> Ordering {
+    match (left.is_null(), right.is_null()) {
+        (true, true) => Ordering::Equal,
+        (true, false) if nulls_first => Ordering::Less,
+        (true, false) => Ordering::Greater,
+        (false, true) if nulls_first => Ordering::Greater,
+        (false, true) => Ordering::Less,
+        _ if descending => right.cmp(left),
+        _ => left.cmp(right),
+    }
+}
+
+fn sort_rows(rows: &mut [(u32, Row)], keys: &[SortColumn]) {
+    rows.sort_by(|left, right| compare(&left.1, &right.1, keys).then(left.0.cmp(&right.0)));
+}
+
+/// Input with more runs was not presorted by shards.
+const MAX_RUNS: usize = 64;
+
+/// Splits rows into sorted runs: at most one per presorted shard.
+fn sorted_runs<'r>(rows: &'r [Row], keys: &[SortColumn]) -> Option<Vec<&'r [Row]>> {
+    let (mut runs, mut from) = (Vec::new(), 0);
+    for pos in 1..=rows.len() {
+        if pos == rows.len() || compare(&rows[pos], &rows[pos - 1], keys).is_lt() {
+            if runs.len() == MAX_RUNS {
+                return None;
+            }
+            runs.push(&rows[from..pos]);
+            from = pos;
+        }
+    }
+    Some(runs)
+}
+
+/// K-way merge; ties go to the earlier run.
+fn merge(
+    mut runs: Vec<&[Row]>,
+    keys: &[SortColumn],
+    limit: usize,
+    visit: &mut RowSink<'_>,
+) -> SqlResult<RowFlow> {
+    for _ in 0..limit {
+        let mut first: Option<(usize, &Row)> = None;
+        for (pos, run) in runs.iter().enumerate() {
+            if let Some(row) = run.first()
+                && first.is_none_or(|(_, best)| compare(row, best, keys).is_lt())
+            {
+                first = Some((pos, row));
+            }
+        }
+        let Some((pos, row)) = first else { break };
+        runs[pos] = &runs[pos][1..];
+        if visit(RowRef::shared(row))? == RowFlow::Stop {
+            return Ok(RowFlow::Stop);
+        }
+    }
+    Ok(RowFlow::Continue)
+}
+
+/// Buffers the first `limit` rows in sort order, or all rows without a limit.
+pub(super) struct TopK<'k> {
+    keys: &'k [SortColumn],
+    pub(super) limit: Option<usize>,
+    rows: Vec<(u32, Row)>,
+    next_sequence: u32,
+    /// Rows that do not sort before this one are discarded.
+    cutoff: Option<Row>,
+}
+
+impl<'k> TopK<'k> {
+    pub(super) fn new(keys: &'k [SortColumn], limit: Option<usize>) -> Self {
+        Self { keys, limit, rows: Vec::new(), next_sequence: 0, cutoff: None }
+    }
+
+    /// First sort key of the cutoff row.
+    pub(super) fn bound(&self) -> Option<&Value> {
+        self.cutoff.as_ref()?.get(self.keys.first()?.pos)
+    }
+
+    pub(super) fn push(&mut self, executor: &Executor<'_>, row: RowRef<'_>) -> SqlResult<()> {
+        if self.cutoff.as_ref().is_some_and(|cutoff| compare(row.values, cutoff, self.keys).is_ge())
+        {
+            return Ok(());
+        }
+        // Amortize sorting by letting the buffer reach twice the limit.
+        let capacity = self.limit.map_or(usize::MAX, |limit| limit.saturating_mul(2).max(32));
+        if self.rows.len() >= capacity {
+            sort_rows(&mut self.rows, self.keys);
+            self.rows.truncate(self.limit.unwrap_or(usize::MAX));
+            self.cutoff = self.rows.last().map(|(_, row)| Rc::clone(row));
+        }
+        if self.limit.is_none() {
+            executor.charge_memory(row.values.len())?;
+        }
+        self.rows.push((self.next_sequence, row.materialize()));
+        self.next_sequence += 1;
+        Ok(())
+    }
+}
+
+impl Executor<'_> {
+    pub(super) fn sort(
+        &self,
+        input: &PhysicalPlan,
+        keys: &[SortColumn],
+        limit: Option<usize>,
+        visit: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        self.check_cross_join(input)?;
+        if let (PhysicalPlan::StageOutput(stage), Some(limit)) = (input, limit) {
+            let rows = self.stage_output(*stage)?.rows();
+            if let Some(runs) = sorted_runs(rows, keys) {
+                self.charge_rows(rows.len())?;
+                return merge(runs, keys, limit, visit);
+            }
+        }
+        let mut top_k = TopK::new(keys, limit);
+        let is_vectorized = (limit.is_some() || has_join(input)) && self.is_vectorizable(input);
+        if !is_vectorized
+            || !self.try_vectorized(&mut || self.top_k_batches(input, keys.first(), &mut top_k))
+        {
+            top_k = TopK::new(keys, limit);
+            self.execute(input, &mut |row| top_k.push(self, row).map(|()| RowFlow::Continue))?;
+        }
+        sort_rows(&mut top_k.rows, keys);
+        for (_, row) in top_k.rows.iter().take(limit.unwrap_or(usize::MAX)) {
+            if visit(RowRef::shared(row))? == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+}

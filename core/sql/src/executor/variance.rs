@@ -1,0 +1,113 @@
+//! Mergeable variance and standard deviation.
+//!
+//! Decimals track the sum and sum of squares. That would cancel catastrophically for doubles, which
+//! track the mean and squared deviations instead (Chan, Golub and LeVeque, 1979).
+
+use crate::error::{SqlError, SqlResult};
+use crate::operator::BinaryOp;
+use crate::value::{Decimal, RoundingMode, Value};
+
+#[derive(Clone, Debug)]
+pub(super) struct Moments {
+    count: i64,
+    /// The sum, and the sum of squares.
+    exact: (Decimal, Decimal),
+    /// The mean, and the sum of squared distances from it.
+    real: Option<(f64, f64)>,
+}
+
+fn multiply(one: &Decimal, other: &Decimal) -> SqlResult<Decimal> {
+    Decimal::binary_op(BinaryOp::Multiply, one, other)
+}
+
+impl Moments {
+    pub(super) fn new() -> Self {
+        Self { count: 0, exact: (Decimal::from(0), Decimal::from(0)), real: None }
+    }
+
+    pub(super) fn add(&mut self, value: Value) -> SqlResult<()> {
+        let square = match &value {
+            Value::Integer(number) => return self.add(Value::Numeric(Decimal::from(*number))),
+            Value::Numeric(number) => Value::Numeric(multiply(number, number)?),
+            _ => Value::Real(0.0),
+        };
+        self.merge(&[Value::Integer(1), value, square])
+    }
+
+    pub(super) fn partial(&self) -> [Value; 3] {
+        let (count, (sum, squares)) = (Value::Integer(self.count), self.exact.clone());
+        match self.real {
+            Some((mean, squares)) => [count, Value::Real(mean), Value::Real(squares)],
+            None => [count, Value::Numeric(sum), Value::Numeric(squares)],
+        }
+    }
+
+    pub(super) fn merge(&mut self, partial: &[Value]) -> SqlResult<()> {
+        match partial {
+            [Value::Integer(count), Value::Numeric(sum), Value::Numeric(squares)] => {
+                self.exact = (self.exact.0.try_add(sum)?, self.exact.1.try_add(squares)?);
+                self.count += count;
+            }
+            [Value::Integer(count), Value::Real(mean), Value::Real(squares)] => {
+                let state = self.real.get_or_insert((*mean, 0.0));
+                let (delta, weight) = (mean - state.0, *count as f64 / (self.count + count) as f64);
+                state.0 += delta * weight;
+                state.1 += squares + delta * delta * weight * self.count as f64;
+                self.count += count;
+            }
+            _ => return Err(SqlError::new("only numbers have a variance")),
+        }
+        Ok(())
+    }
+
+    pub(super) fn result(&self, sample: bool, root: bool) -> SqlResult<Value> {
+        let degrees_of_freedom = self.count - i64::from(sample);
+        if degrees_of_freedom <= 0 {
+            return Ok(Value::Null);
+        }
+        if let Some((_, squares)) = self.real {
+            let variance = squares / degrees_of_freedom as f64;
+            return Ok(Value::Real(if root { sqrt_f64(variance) } else { variance }));
+        }
+        let (count, (sum, squares)) = (Decimal::from(self.count), &self.exact);
+        let numerator = multiply(&count, squares)?.try_add(&multiply(sum, sum)?.negated())?;
+        if numerator.is_zero() {
+            return Ok(Value::Numeric(Decimal::from(0)));
+        }
+        let variance = Decimal::binary_op(
+            BinaryOp::Divide,
+            &numerator,
+            &multiply(&count, &degrees_of_freedom.into())?,
+        )?;
+        Ok(Value::Numeric(if root { sqrt_decimal(&variance)? } else { variance }))
+    }
+}
+
+/// Newton's method, converging from above.
+fn sqrt_f64(square: f64) -> f64 {
+    if square == 0.0 || !square.is_finite() {
+        return square;
+    }
+    let mut root = square.max(1.0);
+    loop {
+        let next = f64::midpoint(root, square / root);
+        if next >= root {
+            return root;
+        }
+        root = next;
+    }
+}
+
+/// Newton's method, rounded to the scale of the input.
+fn sqrt_decimal(square: &Decimal) -> SqlResult<Decimal> {
+    let (scale, half) = (square.scale() as i64, Decimal::new(5, 1)?);
+    let mut root = square.try_add(&Decimal::from(1))?.rounded(scale + 12, RoundingMode::Nearest)?;
+    loop {
+        let sum = Decimal::binary_op(BinaryOp::Divide, square, &root)?.try_add(&root)?;
+        let next = multiply(&sum, &half)?.rounded(scale + 12, RoundingMode::Nearest)?;
+        if next >= root {
+            return root.rounded(scale, RoundingMode::Nearest);
+        }
+        root = next;
+    }
+}

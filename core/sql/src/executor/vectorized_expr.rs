@@ -1,0 +1,293 @@
+//! Vectorized expression evaluation, with a row-at-a-time fallback.
+
+use super::batch::{Batch, collect_columns, has_correlated_subquery};
+use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
+use super::{ColumnSlot, Executor, PhysicalExpr};
+use crate::error::SqlResult;
+use crate::operator::{BinaryOp, Comparison};
+use crate::plan::Expr;
+use crate::value::{Type, Value};
+use alloc::vec;
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+
+/// Three-valued logic, ordered so that AND is the minimum and OR the maximum.
+const FALSE: u8 = 0;
+const UNKNOWN: u8 = 1;
+pub(super) const TRUE: u8 = 2;
+
+fn encode_truth(encode_truth: Option<bool>) -> u8 {
+    encode_truth.map_or(UNKNOWN, |it| if it { TRUE } else { FALSE })
+}
+
+impl PrimitiveVector<'_> {
+    /// The values and an index mask, which broadcasts a single value to all rows.
+    fn masked(&self) -> (&[i64], usize) {
+        (&self.values, if self.values.len() == 1 { 0 } else { usize::MAX })
+    }
+
+    fn scale(&self) -> Option<u16> {
+        match self.data_type {
+            PrimitiveType::Integer => Some(0),
+            PrimitiveType::Decimal(scale) => Some(scale),
+            _ => None,
+        }
+    }
+
+    /// Raises the scale to that of `other`. `None` on overflow or unsupported types.
+    fn align_scale(&mut self, other: &PrimitiveVector<'_>) -> Option<()> {
+        if self.data_type == other.data_type {
+            return (self.data_type != PrimitiveType::Real).then_some(());
+        }
+        let (scale, other) = (self.scale()?, other.scale()?);
+        if scale <= other {
+            let factor = 10_i64.checked_pow((other - scale).into())?;
+            self.max_abs =
+                self.max_abs.checked_mul(factor as u64).filter(|it| *it <= i64::MAX as u64)?;
+            self.values.to_mut().iter_mut().for_each(|it| *it = it.wrapping_mul(factor));
+            self.data_type = PrimitiveType::Decimal(other);
+        }
+        Some(())
+    }
+
+    /// Adds, subtracts or multiplies; `None` if overflow is possible.
+    fn operate(
+        mut self,
+        infix: BinaryOp,
+        mut other: PrimitiveVector<'_>,
+    ) -> Option<PrimitiveVector<'static>> {
+        let scale = self.scale()? + other.scale()?;
+        let (unit, max_abs) = match infix {
+            BinaryOp::Multiply if scale < 100 => {
+                let is_integer = (self.data_type, other.data_type)
+                    == (PrimitiveType::Integer, PrimitiveType::Integer);
+                (
+                    if is_integer { self.data_type } else { PrimitiveType::Decimal(scale) },
+                    self.max_abs.checked_mul(other.max_abs)?,
+                )
+            }
+            BinaryOp::Add | BinaryOp::Subtract => {
+                self.align_scale(&other)?;
+                other.align_scale(&self)?;
+                (self.data_type, self.max_abs.checked_add(other.max_abs)?)
+            }
+            _ => return None,
+        };
+        i64::try_from(max_abs).ok()?;
+        let ((lhs, one), (rhs, next)) = (self.masked(), other.masked());
+        let len = lhs.len().max(rhs.len());
+        let mut values = vec![0; len];
+        let out = &mut values[..];
+        if infix == BinaryOp::Multiply {
+            for pos in 0..len {
+                out[pos] = lhs[pos & one].wrapping_mul(rhs[pos & next]);
+            }
+        } else {
+            let sign = if infix == BinaryOp::Add { 1 } else { -1 };
+            for pos in 0..len {
+                out[pos] = lhs[pos & one].wrapping_add(rhs[pos & next].wrapping_mul(sign));
+            }
+        }
+        let len = self.nulls.len().max(other.nulls.len());
+        let nulls = (0..len).map(|pos| is_null(&self.nulls, pos) || is_null(&other.nulls, pos));
+        Some(PrimitiveVector {
+            data_type: unit,
+            max_abs,
+            values: values.into(),
+            nulls: nulls.collect(),
+        })
+    }
+
+    fn compare(
+        mut self,
+        op: Comparison,
+        mut other: PrimitiveVector<'_>,
+        len: usize,
+    ) -> Option<Vec<u8>> {
+        other.align_scale(&self)?;
+        self.align_scale(&other)?;
+        let holds = |order| encode_truth(Some(op.holds(order)));
+        let table = [holds(Ordering::Less), holds(Ordering::Equal), holds(Ordering::Greater)];
+        let ((lhs, one), (rhs, next)) = (self.masked(), other.masked());
+        let mut truths = vec![UNKNOWN; len];
+        let out = &mut truths[..];
+        if next == 0 && lhs.len() == len {
+            let other = rhs[0];
+            for pos in 0..len {
+                out[pos] = table[usize::from(lhs[pos] >= other) + usize::from(lhs[pos] > other)];
+            }
+        } else {
+            for pos in 0..len {
+                let (one, other) = (lhs[pos & one], rhs[pos & next]);
+                out[pos] = table[usize::from(one >= other) + usize::from(one > other)];
+            }
+        }
+        for nulls in [&self.nulls, &other.nulls] {
+            for (truth, _) in out.iter_mut().zip(nulls.iter()).filter(|it| *it.1) {
+                *truth = UNKNOWN;
+            }
+        }
+        Some(truths)
+    }
+}
+
+fn combine(truths: &mut [u8], more: &[u8], is_and: bool) {
+    for (truth, more) in truths.iter_mut().zip(more) {
+        *truth = if is_and == (*more < *truth) { *more } else { *truth };
+    }
+}
+
+impl Executor<'_> {
+    pub(super) fn evaluate_vector<'b>(
+        &self,
+        expr: &PhysicalExpr,
+        batch: &'b Batch<'_>,
+    ) -> SqlResult<ColumnVector<'b>> {
+        if let Expr::Column(ColumnSlot::Local(pos)) = expr {
+            return Ok(batch.column(*pos));
+        }
+        if let Some(words) =
+            self.evaluate_primitive(expr, batch).filter(|it| it.values.len() == batch.len)
+        {
+            return Ok(ColumnVector::Primitive(words));
+        }
+        let mut values = Vec::new();
+        let codes = self.for_each_input_row(expr, batch, &mut |row| {
+            values.push(self.evaluate(expr, row)?);
+            Ok(())
+        })?;
+        let (vector, mut owned) = (ColumnVector::from_values(values), ColumnVector::default());
+        let Some(codes) = codes else { return Ok(vector) };
+        owned.append(&vector.select(Some(&codes)));
+        Ok(owned)
+    }
+
+    pub(super) fn evaluate_vectors<'b>(
+        &self,
+        exprs: &mut dyn Iterator<Item = &PhysicalExpr>,
+        batch: &'b Batch<'_>,
+    ) -> SqlResult<Vec<ColumnVector<'b>>> {
+        let mut vectors = Vec::new();
+        for expr in exprs {
+            vectors.push(self.evaluate_vector(expr, batch)?);
+        }
+        Ok(vectors)
+    }
+
+    /// Visits each row. If `expr` is constant or reads one dictionary column, visits each entry
+    /// instead and returns the rows' codes.
+    fn for_each_input_row(
+        &self,
+        expr: &PhysicalExpr,
+        batch: &Batch<'_>,
+        visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>,
+    ) -> SqlResult<Option<Vec<u32>>> {
+        let mut columns = Vec::new();
+        collect_columns(expr, &mut columns);
+        let vectors: Vec<ColumnVector<'_>> = columns.iter().map(|pos| batch.column(*pos)).collect();
+        let mut row = vec![Value::Null; batch.width()];
+        match &vectors[..] {
+            _ if has_correlated_subquery(expr) => {}
+            [] => return visit(&row).map(|()| Some(vec![0; batch.len])),
+            [vector] => {
+                if let Some((codes, dictionary)) = vector.small_dictionary() {
+                    for value in dictionary {
+                        row[columns[0]] = value.clone();
+                        visit(&row)?;
+                    }
+                    return Ok(Some(codes.to_vec()));
+                }
+            }
+            _ => {}
+        }
+        for pos in 0..batch.len {
+            for (column, vector) in columns.iter().zip(&vectors) {
+                row[*column] = vector.value(pos);
+            }
+            visit(&row)?;
+        }
+        Ok(None)
+    }
+
+    /// The fast path: never raises an error or charges the meter.
+    fn evaluate_primitive<'b>(
+        &self,
+        expr: &PhysicalExpr,
+        batch: &'b Batch<'_>,
+    ) -> Option<PrimitiveVector<'b>> {
+        let (first, rest, max_abs) = match expr {
+            Expr::Column(ColumnSlot::Local(pos)) => return batch.primitives(*pos),
+            Expr::Literal(_) | Expr::Column(_) => {
+                let value = self.evaluate(expr, &[]).ok().filter(|it| !it.is_null())?;
+                return PrimitiveVector::from_values(&[value]);
+            }
+            Expr::Chain(first, rest) => (first, rest, u64::MAX),
+            // Each step must fit into the type.
+            Expr::Coerce(it, kind) if !self.dialect.is_sqlite() => match (&**it, kind) {
+                (Expr::Chain(first, rest), Type::SmallInt) => (first, rest, i16::MAX as u64),
+                (Expr::Chain(first, rest), Type::Integer) => (first, rest, i32::MAX as u64),
+                _ => return None,
+            },
+            _ => return None,
+        };
+        let mut words = self.evaluate_primitive(first, batch)?;
+        for (infix, next) in rest {
+            words = words
+                .operate(*infix, self.evaluate_primitive(next, batch)?)
+                .filter(|it| it.max_abs <= max_abs)?;
+        }
+        Some(words)
+    }
+
+    fn compare_primitive(
+        &self,
+        one: &PhysicalExpr,
+        op: Comparison,
+        other: &PhysicalExpr,
+        batch: &Batch<'_>,
+    ) -> Option<Vec<u8>> {
+        let other = self.evaluate_primitive(other, batch)?;
+        self.evaluate_primitive(one, batch)?.compare(op, other, batch.len)
+    }
+
+    pub(super) fn evaluate_predicate_batch(
+        &self,
+        expr: &PhysicalExpr,
+        batch: &Batch<'_>,
+    ) -> SqlResult<Vec<u8>> {
+        let not = |truths: Vec<u8>| truths.into_iter().map(|it| TRUE - it).collect();
+        let found = match expr {
+            // Correlated subqueries require short-circuit evaluation.
+            Expr::And(parts) | Expr::Or(parts) if !has_correlated_subquery(expr) => {
+                let is_and = matches!(expr, Expr::And(_));
+                let mut truths = vec![encode_truth(Some(is_and)); batch.len];
+                for part in parts {
+                    combine(&mut truths, &self.evaluate_predicate_batch(part, batch)?, is_and);
+                }
+                Some(truths)
+            }
+            Expr::Not(it) => Some(not(self.evaluate_predicate_batch(it, batch)?)),
+            Expr::Compare(op, operands) => {
+                self.compare_primitive(&operands.0, *op, &operands.1, batch)
+            }
+            Expr::Between(all, negated) => {
+                let low = self.compare_primitive(&all.0, Comparison::GreaterEqual, &all.1, batch);
+                let high = self.compare_primitive(&all.0, Comparison::LessEqual, &all.2, batch);
+                low.zip(high).map(|(mut low, high)| {
+                    combine(&mut low, &high, true);
+                    if *negated { not(low) } else { low }
+                })
+            }
+            _ => None,
+        };
+        if let Some(truths) = found {
+            return Ok(truths);
+        }
+        let mut truths = Vec::new();
+        let codes = self.for_each_input_row(expr, batch, &mut |row| {
+            truths.push(encode_truth(self.evaluate_predicate(expr, row)?));
+            Ok(())
+        })?;
+        Ok(gather(&truths, codes.as_deref()).into_owned())
+    }
+}

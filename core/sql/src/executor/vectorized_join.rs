@@ -1,0 +1,171 @@
+//! Vectorized hash join. Only required columns of the build side are materialized.
+
+use super::batch::{
+    Batch, ChunkSelection, collect_columns, has_correlated_subquery, positions_except,
+};
+use super::batch_interner::BatchInterner;
+use super::column_vector::{ColumnVector, gather};
+use super::join::END;
+use super::{Executor, HashJoin, JoinType, PhysicalExpr, PhysicalPlan};
+use crate::error::{SqlError, SqlResult};
+use crate::shard::Chunk;
+use crate::value::Value;
+use alloc::vec;
+use alloc::vec::Vec;
+
+const MAX_OUTPUT_BATCH: usize = 4096;
+
+#[derive(Clone, Debug)]
+pub(super) struct JoinIndex {
+    keys: Vec<ColumnVector<'static>>,
+    interner: BatchInterner,
+    /// First row per key ID. `next` chains rows with equal keys, up to `END`.
+    first: Vec<u32>,
+    pub(super) next: Vec<u32>,
+    /// Whether key IDs equal row indexes.
+    is_unique: bool,
+}
+
+impl JoinIndex {
+    fn new(keys: Vec<ColumnVector<'static>>, len: usize, untyped: bool) -> Self {
+        let mut interner = BatchInterner::new(&keys, untyped);
+        let ids = interner.key_ids(&keys, len, true);
+        let (mut first, mut next) = (vec![END; interner.len()], vec![END; len]);
+        let mut is_unique = first.len() == len;
+        for pos in (0..len).rev() {
+            // NULL keys never match.
+            if keys.iter().any(|vector| vector.is_null(pos)) {
+                is_unique = false;
+            } else {
+                next[pos] = core::mem::replace(&mut first[ids[pos] as usize], pos as u32);
+            }
+        }
+        Self { keys, interner, first, next, is_unique }
+    }
+
+    pub(super) fn first_matches(&mut self, vectors: &[ColumnVector<'_>], len: usize) -> Vec<u32> {
+        if !self.interner.accepts(vectors) {
+            *self = Self::new(core::mem::take(&mut self.keys), self.next.len(), true);
+        }
+        let mut ids = self.interner.key_ids(vectors, len, false);
+        if !self.is_unique {
+            for id in &mut ids {
+                *id = self.first.get(*id as usize).copied().unwrap_or(END);
+            }
+        }
+        ids
+    }
+}
+
+impl HashJoin {
+    /// Splits the consumer's and the residual predicates' columns by side.
+    pub(super) fn required(&self, required: &[usize]) -> [Vec<usize>; 2] {
+        let mut required = required.to_vec();
+        self.on.iter().for_each(|it| collect_columns(it, &mut required));
+        let right = required.iter().filter_map(|pos| pos.checked_sub(self.left_width)).collect();
+        required.retain(|pos| *pos < self.left_width);
+        [required, right]
+    }
+
+    pub(super) fn is_vectorizable(&self) -> bool {
+        let is_plain = self.join_type == JoinType::Inner
+            || self.join_type == JoinType::Left && self.on.is_empty();
+        is_plain
+            && !self.keys.is_empty()
+            && !self
+                .keys
+                .iter()
+                .any(|it| has_correlated_subquery(&it.0) || has_correlated_subquery(&it.1))
+    }
+}
+
+impl Executor<'_> {
+    /// Materializes `columns` and indexes the rows on the right expression of each key.
+    pub(super) fn build_join_index(
+        &self,
+        source: &PhysicalPlan,
+        columns: &[usize],
+        keys: &[(PhysicalExpr, PhysicalExpr)],
+    ) -> SqlResult<(Vec<ColumnVector<'static>>, JoinIndex)> {
+        let mut required = columns.to_vec();
+        keys.iter().for_each(|(_, key)| collect_columns(key, &mut required));
+        let (mut build_columns, mut len) =
+            (vec![ColumnVector::default(); columns.len() + keys.len()], 0);
+        self.for_each_batch(source, &required, &mut |batch| {
+            self.charge_memory(batch.len * batch.width())?;
+            len += batch.len;
+            let mut vectors: Vec<_> = columns.iter().map(|pos| batch.column(*pos)).collect();
+            vectors.append(&mut self.evaluate_vectors(&mut keys.iter().map(|it| &it.1), batch)?);
+            build_columns.iter_mut().zip(&vectors).for_each(|(all, more)| all.append(more));
+            Ok(())
+        })?;
+        let index = JoinIndex::new(build_columns.split_off(columns.len()), len, false);
+        Ok((build_columns, index))
+    }
+
+    pub(super) fn join_batches(
+        &self,
+        join: &HashJoin,
+        required: &[usize],
+        visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        let [mut left, right] = join.required(required);
+        let (mut build_columns, mut index) =
+            self.build_join_index(&join.right, &right, &join.keys)?;
+        // Unmatched rows of an outer join pair with an appended all-NULL row.
+        let (null_row, is_outer) = (index.next.len() as u32, join.join_type == JoinType::Left);
+        if is_outer {
+            build_columns
+                .iter_mut()
+                .for_each(|vector| vector.append(&ColumnVector::from_values(vec![Value::Null])));
+        } else if null_row == 0 {
+            return Ok(());
+        }
+        let mut chunk = Chunk::from_rows(Vec::new());
+        right.iter().zip(build_columns).for_each(|(pos, vector)| chunk.set_column(*pos, vector));
+        join.keys.iter().for_each(|(key, _)| collect_columns(key, &mut left));
+        self.for_each_batch(&join.left, &left, &mut |batch| {
+            if batch.width() != join.left_width {
+                return Err(SqlError::new("rows of another width"));
+            }
+            let mut emit = |mut joined: Batch<'_>, right_rows: Vec<u32>| {
+                let side = ChunkSelection {
+                    chunk: &chunk,
+                    selection: Some(right_rows),
+                    width: join.right_width,
+                };
+                let (mut sides, len) = (core::mem::take(&mut joined.sides), joined.len);
+                sides.push(side);
+                let joined = self.filtered(&join.on, Batch { sides, len })?;
+                if joined.len == 0 { Ok(()) } else { visit(&joined) }
+            };
+            let vectors = self.evaluate_vectors(&mut join.keys.iter().map(|it| &it.0), batch)?;
+            let first = index.first_matches(&vectors, batch.len);
+            let matched = positions_except(&first, END);
+            self.charge_rows(matched.len())?;
+            if index.is_unique && matched.len() == batch.len {
+                return emit(batch.clone(), first);
+            } else if index.is_unique && !is_outer {
+                return emit(batch.select(&matched), gather(&first, Some(&matched)).into_owned());
+            }
+            let (mut left_rows, mut right_rows) = (Vec::new(), Vec::new());
+            for row in if is_outer { (0..batch.len as u32).collect() } else { matched } {
+                let mut pos = first[row as usize].min(null_row);
+                loop {
+                    left_rows.push(row);
+                    right_rows.push(pos);
+                    if left_rows.len() == MAX_OUTPUT_BATCH {
+                        emit(batch.select(&left_rows), core::mem::take(&mut right_rows))?;
+                        left_rows.clear();
+                    }
+                    pos = index.next.get(pos as usize).copied().unwrap_or(END);
+                    if pos == END {
+                        break;
+                    }
+                    self.charge_rows(1)?;
+                }
+            }
+            emit(batch.select(&left_rows), right_rows)
+        })
+    }
+}

@@ -1,0 +1,230 @@
+//! Offline ALTER TABLE: adding or dropping columns, adding constraints, and resharding.
+//!
+//! The gateway reads and validates all rows first, so a rejected statement changes nothing.
+//! Resharding moves only rows whose shard changes; adding or dropping a column rewrites the table.
+
+use super::Gateway;
+use super::dml::{Continuation, as_row_id, column_position};
+use super::global_index::{send_rounds, write_round};
+use super::job::JobState;
+use super::read::QueryExecution;
+use crate::bind::Binder;
+use crate::catalog::{Catalog, Table};
+use crate::error::{SqlError, SqlResult};
+use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
+use crate::limits;
+use crate::parse::ast::Ident;
+use crate::parse::statement::AlterTableAction;
+use crate::plan::{Expr, ExprRewriter};
+use crate::shard::{ShardRequest, ShardingRule};
+use crate::value::{Row, Value};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::ops::Range;
+
+#[derive(Clone, Debug)]
+pub(super) struct PendingAlter {
+    old: Rc<Table>,
+    new: Rc<Table>,
+    /// The catalog to install on success.
+    catalog: Catalog,
+}
+
+/// Renumbers column references after the column at this position is dropped.
+struct DroppedColumn(usize);
+
+impl DroppedColumn {
+    /// Returns false if `positions` includes the dropped column.
+    fn shift(&self, positions: &mut [usize]) -> bool {
+        let unaffected = !positions.contains(&self.0);
+        positions.iter_mut().for_each(|at| *at -= usize::from(*at > self.0));
+        unaffected
+    }
+}
+
+impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
+    fn column(&mut self, column: &ColumnSlot) -> SqlResult<PhysicalExpr> {
+        match *column {
+            ColumnSlot::Local(at) if at != self.0 => {
+                Ok(Expr::Column(ColumnSlot::Local(at - usize::from(at > self.0))))
+            }
+            _ => Err(SqlError::new("this column is dropped")),
+        }
+    }
+
+    fn query(&mut self, query: &SubPlan) -> SqlResult<SubPlan> {
+        Ok(query.clone())
+    }
+}
+
+/// Drops a column. As in PostgreSQL, the table's own indexes and constraints on it go too.
+fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Ident) -> SqlResult<()> {
+    let at = column_position(table, name)?;
+    let error = |reason: &str| SqlError::at(name.span, format!("{} {reason}", name.text));
+    let mut dropped = DroppedColumn(at);
+    if table.columns.len() == 1 {
+        return Err(error("is the only column"));
+    }
+    if !dropped.shift(&mut table.sharding.columns) && table.sharding.rule != ShardingRule::Reference
+    {
+        return Err(error("is the shard key").hint("ALTER TABLE … SHARD BY chooses another one"));
+    }
+    table.columns.remove(at);
+    table.rowid_alias.take_if(|it| !dropped.shift(core::slice::from_mut(it)));
+    table.indexes.retain(|it| !it.references_column(at));
+    for index in &mut table.indexes {
+        dropped.shift(&mut index.columns);
+        dropped.shift(&mut index.included);
+        if let Some(partial) = &mut index.partial {
+            dropped.shift(&mut partial.columns);
+            partial.condition = partial.condition.rewrite(&mut dropped)?;
+        }
+    }
+    table.foreign_keys.retain_mut(|it| dropped.shift(&mut it.columns));
+    table
+        .checks
+        .retain_mut(|(_, check)| check.rewrite(&mut dropped).map(|new| *check = new).is_ok());
+    let others = catalog.tables.values_mut().filter(|it| it.name != table.name);
+    for key in
+        others.flat_map(|it| &mut Rc::make_mut(it).foreign_keys).chain(&mut table.foreign_keys)
+    {
+        if key.table == table.name && !dropped.shift(&mut key.referenced_columns) {
+            return Err(error(&format!("is named by the foreign key {}", key.name)));
+        }
+    }
+    Ok(())
+}
+
+impl Gateway {
+    /// Plans a scan of all columns and the row ID.
+    pub(super) fn plan_full_scan(&self, table: &Rc<Table>) -> SqlResult<QueryExecution> {
+        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let (plan, _) = binder.bind_dml_target(table, None, &[])?;
+        self.plan_read(plan, &binder.columns, false)
+    }
+
+    pub(super) fn plan_alter_table(
+        &self,
+        name: &Ident,
+        alteration: &AlterTableAction,
+    ) -> SqlResult<JobState> {
+        let old = self.resolve_table(name)?;
+        let (mut new, mut catalog) = ((*old).clone(), self.catalog.clone());
+        match alteration {
+            AlterTableAction::Shard(by) => new.sharding = self.resolve_sharding(&new, Some(by))?,
+            AlterTableAction::DropColumn(column) => drop_column(&mut catalog, &mut new, column)?,
+            AlterTableAction::Add(part) => {
+                new.columns = self.columns(new.columns, part)?;
+                if new.columns.len() > limits::MAX_COLUMNS {
+                    let message = format!("a table has at most {} columns", limits::MAX_COLUMNS);
+                    return Err(SqlError::at(name.span, message));
+                }
+                for (names, primary) in &part.keys {
+                    self.add_key(&mut new, part, names, *primary)?;
+                }
+                let is_empty = self.sizes(&new.name).is_none_or(|it| it.iter().all(|it| *it == 0));
+                if !part.foreign_keys.is_empty() && !is_empty {
+                    let message = "a foreign key can be added only while its table has no rows";
+                    return Err(SqlError::at(name.span, message));
+                }
+                let foreign = self.bind_foreign_keys(&new, part)?;
+                new.foreign_keys.extend(foreign);
+                new = Rc::unwrap_or_clone(self.with_checks(new, part)?);
+            }
+        }
+        for at in 0..new.indexes.len() {
+            new.indexes[at].backing_table = self.global_index_table(&new, &new.indexes[at]);
+        }
+        let new = Rc::new(new);
+        catalog.tables.insert(new.name.clone(), Rc::clone(&new));
+        // Views are rebound on every use, so their output columns must not change.
+        for (view_name, view) in catalog.views.iter() {
+            let names = |catalog| {
+                Binder::new(catalog, self.settings.dialect)
+                    .bind(&view.query)
+                    .ok()
+                    .map(|it| it.names)
+            };
+            if names(&catalog) != names(&self.catalog) {
+                let message = format!("this would change the view {view_name}");
+                return Err(SqlError::at(name.span, message).hint("drop that view first"));
+            }
+        }
+        let read = self.plan_full_scan(&old)?;
+        Ok(JobState::Read(
+            read.into(),
+            Continuation::AlterTable(PendingAlter { old, new, catalog }.into()),
+        ))
+    }
+
+    fn shards_holding(&self, table: &Table, row: &Row) -> Range<usize> {
+        let shard = self.shard_of(table, row);
+        if table.sharding.rule == ShardingRule::Reference {
+            0..self.settings.shards
+        } else {
+            shard..shard + 1
+        }
+    }
+
+    /// Validates all rows against the new definition, then rewrites or moves them.
+    pub(super) fn alter_table(
+        &mut self,
+        alter_table: PendingAlter,
+        mut rows: Vec<Row>,
+    ) -> SqlResult<JobState> {
+        let PendingAlter { old, new, catalog } = alter_table;
+        let rewrites = old.columns.len() != new.columns.len();
+        let sources: Vec<_> =
+            new.columns.iter().map(|it| (old.column_position(&it.name), &it.default)).collect();
+        let mut per_shard: Vec<(Vec<i64>, Vec<Row>)> =
+            vec![Default::default(); self.settings.shards];
+        let mut sizes = vec![0; self.settings.shards];
+        for row in &mut rows {
+            let before = if rewrites { 0..0 } else { self.shards_holding(&old, row) };
+            if rewrites {
+                let values = sources.iter().map(|(at, default)| at.map_or(*default, |at| &row[at]));
+                let values: Vec<Value> = values.chain(row.last()).cloned().collect();
+                *row = self.coerce_and_validate(&new, values)?;
+            } else if old.sharding == new.sharding {
+                self.coerce_and_validate(&new, row.to_vec())?;
+            }
+            let after = self.shards_holding(&new, row);
+            for shard in before.clone().filter(|it| !after.contains(it)) {
+                per_shard[shard].0.extend(row.last().map(as_row_id));
+            }
+            for shard in after {
+                sizes[shard] += 1;
+                if !before.contains(&shard) {
+                    per_shard[shard].1.push(Rc::clone(row));
+                }
+            }
+        }
+        // An ASYNC index may have admitted duplicates, which a shard would reject midway through
+        // the rewrite.
+        for index in new.indexes.iter().filter(|it| it.backing_table.is_none()) {
+            new.check_unique(index, &rows)?;
+        }
+        let mut rounds: Vec<_> =
+            old.indexes.iter().filter_map(|it| self.drop_global_index(it)).collect();
+        rounds.extend(rewrites.then(|| self.broadcast(&ShardRequest::DropTable(old.name.clone()))));
+        rounds.extend([
+            self.broadcast(&ShardRequest::DefineTable(Rc::clone(&new))),
+            write_round(&new, per_shard),
+        ]);
+        rounds.extend(new.indexes.iter().flat_map(|it| self.backfill(&new, it, &rows)));
+        if new.rowid_alias.is_none() {
+            // An UPDATE of the dropped SERIAL key may have set a row ID ahead of the sequence.
+            let next = self.sequences.entry(new.name.clone()).or_default();
+            for row in &rows {
+                *next = row.last().map_or(0, as_row_id).saturating_add(1).max(*next);
+            }
+        }
+        self.sizes.insert(new.name.clone(), sizes);
+        self.statistics.remove(&new.name);
+        self.statistics.entry(new.name.clone()).or_default().observe(&rows);
+        self.catalog = catalog;
+        Ok(send_rounds(rounds, "ALTER TABLE"))
+    }
+}

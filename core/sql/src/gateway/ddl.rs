@@ -1,0 +1,414 @@
+//! CREATE and DROP.
+
+use super::dml::{Continuation, column_position};
+use super::global_index::send_rounds;
+use super::job::JobState;
+use super::write::WriteOptions;
+use super::{Gateway, Reply};
+use crate::bind::Binder;
+use crate::catalog::{Column, Index, Table, View};
+use crate::error::{SqlError, SqlResult};
+use crate::limits;
+use crate::optimizer::compile_scalar;
+use crate::parse::ast::{Expr, Ident};
+use crate::parse::statement::{
+    CreateIndex, CreateTable, CreateView, DropStatement, IndexScope, ObjectType, Statement,
+};
+use crate::partial_index::IndexPredicate;
+use crate::plan::format_expr;
+use crate::shard::{ShardRequest, Sharding, ShardingRule};
+use crate::value::{Row, Type, Value};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+pub(super) fn command_complete(tag: &str) -> JobState {
+    JobState::Done(Reply { command_tag: tag.into(), ..Reply::default() })
+}
+
+pub(super) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
+    choices.iter().find(|it| it.0 == keyword.text).map(|it| it.1).ok_or_else(|| {
+        let keywords: Vec<&str> = choices.iter().map(|it| it.0).collect();
+        SqlError::at(keyword.span, format!("{} is not known here", keyword.text))
+            .hint(format!("there are {}", keywords.join(", ")))
+    })
+}
+
+impl Gateway {
+    pub(super) fn broadcast(&self, request: &ShardRequest) -> Vec<(usize, ShardRequest)> {
+        (0..self.settings.shards).map(|shard| (shard, request.clone())).collect()
+    }
+
+    /// Fails if the name is in use, or returns true instead under IF NOT EXISTS.
+    fn check_name_conflict(&self, name: &Ident, if_not_exists: bool) -> SqlResult<bool> {
+        let object_kind = if self.catalog.tables.contains_key(&name.text) {
+            "table"
+        } else if self.catalog.views.contains_key(&name.text) {
+            "view"
+        } else if self.catalog.index(&name.text).is_some_and(|it| it.scope != IndexScope::Local) {
+            "global index"
+        } else {
+            return Ok(false);
+        };
+        if if_not_exists {
+            return Ok(true);
+        }
+        Err(SqlError::at(name.span, format!("there is a {object_kind} {} already", name.text)))
+    }
+
+    pub(super) fn create_view(&mut self, create: &CreateView) -> SqlResult<JobState> {
+        let is_replaced = create.or_replace && self.catalog.views.contains_key(&create.name.text);
+        if !is_replaced && self.check_name_conflict(&create.name, create.if_not_exists)? {
+            return Ok(command_complete("CREATE VIEW"));
+        }
+        // Bind the query now to reject an invalid view at creation.
+        let bound = Binder::new(&self.catalog, self.settings.dialect).bind(&create.query)?;
+        if let Some(extra) = create.columns.get(bound.names.len()) {
+            return Err(SqlError::at(extra.span, "there are more names than columns"));
+        }
+        let view = View { columns: create.columns.clone(), query: create.query.clone() };
+        self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
+        Ok(command_complete("CREATE VIEW"))
+    }
+
+    pub(super) fn create_table(&mut self, create: &CreateTable) -> SqlResult<JobState> {
+        if self.check_name_conflict(&create.name, create.if_not_exists)? {
+            return Ok(command_complete("CREATE TABLE"));
+        }
+        let dialect = self.settings.dialect;
+        let mut source = None;
+        let mut columns = self.columns(Vec::new(), create)?;
+        if let Some(query) = &create.query {
+            let mut binder = Binder::new(&self.catalog, dialect);
+            let bound = binder.bind(query)?;
+            if columns.is_empty() {
+                let kinds =
+                    bound.plan.columns.iter().map(|id| binder.columns[*id as usize].data_type);
+                let kinds = kinds.map(|kind| {
+                    kind.unwrap_or(if dialect.is_sqlite() { Type::Any } else { Type::Text })
+                });
+                let new = |(name, kind): (&String, Type)| Column {
+                    name: name.clone(),
+                    data_type: kind,
+                    not_null: false,
+                    default: Value::Null,
+                    is_identity: false,
+                };
+                columns = bound.names.iter().zip(kinds).map(new).collect();
+            }
+            if columns.len() != bound.names.len() {
+                let message =
+                    format!("the query gives {} columns, not {}", bound.names.len(), columns.len());
+                return Err(SqlError::at(create.name.span, message));
+            }
+            source = Some(self.plan_read(bound.plan, &binder.columns, false)?);
+        }
+        if columns.len() > limits::MAX_COLUMNS {
+            let message =
+                format!("{} columns are more than {}", columns.len(), limits::MAX_COLUMNS);
+            return Err(SqlError::at(create.name.span, message));
+        }
+        let mut table = Table {
+            name: create.name.text.clone(),
+            columns,
+            indexes: Vec::new(),
+            checks: Vec::new(),
+            foreign_keys: Vec::new(),
+            sharding: Sharding::by_column(0, ShardingRule::Hash),
+            rowid_alias: None,
+        };
+        for (names, primary) in &create.keys {
+            self.add_key(&mut table, create, names, *primary)?;
+        }
+        table.foreign_keys = self.bind_foreign_keys(&table, create)?;
+        table.sharding = self.resolve_sharding(&table, create.sharding.as_ref())?;
+        let table = self.with_checks(table, create)?;
+        self.sizes.insert(table.name.clone(), vec![0; self.settings.shards]);
+        self.sequences.insert(table.name.clone(), 1);
+        self.catalog.tables.insert(table.name.clone(), Rc::clone(&table));
+        let next_state = match source {
+            None => command_complete("CREATE TABLE"),
+            Some(read) => {
+                let positions = (0..table.columns.len()).collect();
+                JobState::Read(
+                    read.into(),
+                    Continuation::Insert(Rc::clone(&table), positions, WriteOptions::default()),
+                )
+            }
+        };
+        Ok(JobState::Send(self.broadcast(&ShardRequest::DefineTable(table)), Box::new(next_state)))
+    }
+
+    /// Appends the columns defined by `create`.
+    pub(super) fn columns(
+        &self,
+        mut columns: Vec<Column>,
+        create: &CreateTable,
+    ) -> SqlResult<Vec<Column>> {
+        for spec in &create.columns {
+            if columns.iter().any(|it| it.name == spec.name.text) {
+                let message = format!("there are two columns {}", spec.name.text);
+                return Err(SqlError::at(spec.name.span, message));
+            }
+            let mut default = Value::Null;
+            if let Some(expr) = &spec.default {
+                default = Binder::new(&self.catalog, self.settings.dialect).eval_constant(expr)?;
+            }
+            let name = spec.name.text.clone();
+            let (kind, auto_generated) = (spec.data_type, spec.is_identity);
+            if auto_generated && !kind.is_integer() && !matches!(kind, Type::Uuid | Type::Text) {
+                let message = format!("{} cannot be counted up", kind.name());
+                return Err(SqlError::at(spec.name.span, message));
+            }
+            columns.push(Column {
+                name,
+                data_type: kind,
+                not_null: spec.not_null,
+                default,
+                is_identity: auto_generated,
+            });
+        }
+        Ok(columns)
+    }
+
+    pub(super) fn add_key(
+        &self,
+        table: &mut Table,
+        create: &CreateTable,
+        names: &[Ident],
+        primary: bool,
+    ) -> SqlResult<()> {
+        let columns =
+            names.iter().map(|it| column_position(table, it)).collect::<SqlResult<Vec<usize>>>()?;
+        if primary && table.indexes.iter().any(|it| it.primary) {
+            return Err(SqlError::at(names[0].span, "there is a primary key already"));
+        }
+        if let ([at], true) = (&*columns, primary)
+            && create
+                .columns
+                .get(*at)
+                .is_some_and(|it| it.can_alias_rowid && it.name.text == names[0].text)
+        {
+            table.rowid_alias = Some(*at);
+        }
+        // SQLite lets the columns of a primary key be NULL.
+        if primary && !self.settings.dialect.is_sqlite() {
+            columns
+                .iter()
+                .for_each(|at| table.columns[*at].not_null = table.rowid_alias != Some(*at));
+        }
+        let joined: Vec<&str> = names.iter().map(|it| it.text.as_str()).collect();
+        let name = if primary {
+            format!("{}_pkey", table.name)
+        } else {
+            format!("{}_{}_key", table.name, joined.join("_"))
+        };
+        if !table.indexes.iter().any(|it| it.name == name) {
+            table.indexes.push(Index {
+                name,
+                columns,
+                included: Vec::new(),
+                unique: true,
+                primary,
+                scope: IndexScope::Local,
+                backing_table: None,
+                partial: None,
+            });
+        }
+        Ok(())
+    }
+
+    /// Binds the CHECK constraints and attaches them to the table.
+    pub(super) fn with_checks(
+        &self,
+        mut table: Table,
+        create: &CreateTable,
+    ) -> SqlResult<Rc<Table>> {
+        let plain_table = Rc::new(table.clone());
+        for check in &create.checks {
+            let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+            let (plan, scope) = binder.bind_dml_target(&plain_table, None, &[])?;
+            let columns = plan.columns;
+            let condition = binder.bind_predicate(check, &scope)?;
+            let compiled = compile_scalar(&condition, &columns);
+            let compiled = compiled.map_err(|it| it.with_span(check.span))?;
+            table.checks.push((format_expr(&condition, &binder.columns), compiled));
+        }
+        Ok(Rc::new(table))
+    }
+
+    /// Binds the WHERE clause of a partial index or of an ON CONFLICT target.
+    pub(super) fn bind_index_predicate(
+        &self,
+        table: &Rc<Table>,
+        alias: Option<&Ident>,
+        filter: Option<&Expr>,
+    ) -> SqlResult<Option<IndexPredicate>> {
+        let Some(filter) = filter else { return Ok(None) };
+        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let (plan, scope) = binder.bind_dml_target(table, alias, &[])?;
+        let (condition, ids) =
+            (binder.bind_predicate(filter, &scope)?, &plan.columns[..table.columns.len()]);
+        IndexPredicate::new(&condition, ids, self.settings.dialect)
+            .map(Some)
+            .map_err(|it| it.with_span(filter.span))
+    }
+
+    pub(super) fn create_index(&mut self, create: &CreateIndex) -> SqlResult<JobState> {
+        let table = self.resolve_table(&create.table)?;
+        if self.catalog.table_of_index(&create.name.text).is_some() {
+            if create.if_not_exists {
+                return Ok(command_complete("CREATE INDEX"));
+            }
+            let message = format!("there is an index {} already", create.name.text);
+            return Err(SqlError::at(create.name.span, message));
+        }
+        let positions = |names: &[Ident]| -> SqlResult<Vec<usize>> {
+            names.iter().map(|it| column_position(&table, it)).collect()
+        };
+        let name = create.name.text.clone();
+        let mut new = (*table).clone();
+        let mut index = Index {
+            name: name.clone(),
+            columns: positions(&create.columns)?,
+            included: positions(&create.included)?,
+            unique: create.unique,
+            primary: false,
+            scope: create.scope,
+            backing_table: None,
+            partial: self.bind_index_predicate(&table, None, create.filter.as_ref())?,
+        };
+        if create.scope != IndexScope::Local {
+            // A global index is stored as a table of the same name.
+            self.check_name_conflict(&create.name, false)?;
+            let others = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
+            if others.count() >= limits::MAX_GLOBAL_INDEXES {
+                let message =
+                    format!("a table has at most {} global indexes", limits::MAX_GLOBAL_INDEXES);
+                return Err(SqlError::at(create.name.span, message));
+            }
+        }
+        index.backing_table = self.global_index_table(&table, &index);
+        let needs_rows = index.backing_table.is_some() || index.partial.is_some();
+        new.indexes.push(index);
+        if needs_rows {
+            return Ok(JobState::Read(
+                self.plan_full_scan(&table)?.into(),
+                Continuation::CreateIndex(Rc::new(new), name),
+            ));
+        }
+        if !create.unique {
+            return self.finish_create_index(Rc::new(new), &name, &[]);
+        }
+        // Duplicates may be on different shards, so finding them takes a distributed query.
+        let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));
+        let keys: Vec<String> = create.columns.iter().map(|it| quoted(&it.text)).collect();
+        let not_null: Vec<String> = keys.iter().map(|it| format!("{it} IS NOT NULL")).collect();
+        let text = format!(
+            "SELECT {0} FROM {1} WHERE {2} GROUP BY {0} HAVING count(*) > 1 LIMIT 1",
+            keys.join(", "),
+            quoted(&table.name),
+            not_null.join(" AND "),
+        );
+        let statements = crate::parse::parse(&text, self.settings.dialect)?;
+        let Some((Statement::Query(query), _)) = statements.first() else {
+            return Err(SqlError::new("equal rows could not be looked for"));
+        };
+        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let plan = binder.bind(query)?.plan;
+        let read = self.plan_read(plan, &binder.columns, false)?;
+        Ok(JobState::Read(read.into(), Continuation::CreateIndex(Rc::new(new), name)))
+    }
+
+    /// Installs and backfills a new index, unless `rows` reveal a unique violation.
+    pub(super) fn finish_create_index(
+        &mut self,
+        table: Rc<Table>,
+        name: &str,
+        rows: &[Row],
+    ) -> SqlResult<JobState> {
+        let index = table.indexes.iter().find(|it| it.name == name);
+        let mut rounds = vec![self.broadcast(&ShardRequest::DefineTable(Rc::clone(&table)))];
+        if let Some(index) = index.filter(|it| it.backing_table.is_some() || it.partial.is_some()) {
+            if let Some(partial) = &index.partial {
+                for row in rows {
+                    partial.matches_row(row)?;
+                }
+            }
+            table.check_unique(index, rows)?;
+            rounds.append(&mut self.backfill(&table, index, rows));
+        } else if let (Some(row), Some(index)) = (rows.first(), index) {
+            let error = table.unique_violation(index, row);
+            return Err(SqlError::new(format!("more than one row: {}", error.message)));
+        }
+        self.catalog.tables.insert(table.name.clone(), table);
+        Ok(send_rounds(rounds, "CREATE INDEX"))
+    }
+
+    pub(super) fn reindex(&self, name: Option<&Ident>) -> SqlResult<JobState> {
+        if let Some(name) = name
+            && !self.catalog.tables.contains_key(&name.text)
+            && self.catalog.table_of_index(&name.text).is_none()
+        {
+            let message = format!("there is no table or index {}", name.text);
+            return Err(SqlError::at(name.span, message));
+        }
+        Ok(command_complete("REINDEX"))
+    }
+
+    pub(super) fn drop(&mut self, drop: &DropStatement) -> SqlResult<JobState> {
+        let name = &drop.name.text;
+        let (keyword, other) = match drop.object_type {
+            ObjectType::Table => {
+                self.check_not_referenced(&drop.name)?;
+                if let Some(table) = self.catalog.tables.remove(name) {
+                    self.sizes.remove(name);
+                    self.statistics.remove(name);
+                    self.sequences.retain(|it, _| it.split('\0').next() != Some(name));
+                    let mut rounds = vec![self.broadcast(&ShardRequest::DropTable(name.clone()))];
+                    rounds.extend(table.indexes.iter().filter_map(|it| self.drop_global_index(it)));
+                    return Ok(send_rounds(rounds, "DROP TABLE"));
+                }
+                ("table", self.catalog.views.contains_key(name).then_some("view"))
+            }
+            ObjectType::View => {
+                if self.catalog.views.remove(name).is_some() {
+                    return Ok(command_complete("DROP VIEW"));
+                }
+                ("view", self.catalog.tables.contains_key(name).then_some("table"))
+            }
+            ObjectType::Index => {
+                if let Some(table) = self.catalog.table_of_index(name) {
+                    let mut new = (**table).clone();
+                    if new.indexes.iter().any(|it| it.name == *name && it.primary) {
+                        return Err(SqlError::at(
+                            drop.name.span,
+                            "the primary key stays with its table",
+                        ));
+                    }
+                    let dropped = new.indexes.iter().filter(|it| it.name == *name);
+                    let mut rounds: Vec<_> =
+                        dropped.filter_map(|it| self.drop_global_index(it)).collect();
+                    new.indexes.retain(|it| it.name != *name);
+                    let new = Rc::new(new);
+                    self.catalog.tables.insert(new.name.clone(), Rc::clone(&new));
+                    rounds.push(self.broadcast(&ShardRequest::DefineTable(new)));
+                    return Ok(send_rounds(rounds, "DROP INDEX"));
+                }
+                ("index", None)
+            }
+        };
+        if let Some(other) = other {
+            let message = format!("{name} is a {other}, not a {keyword}");
+            return Err(SqlError::at(drop.name.span, message)
+                .hint(format!("DROP {} drops it", other.to_uppercase())));
+        }
+        if drop.if_exists {
+            return Ok(command_complete(&format!("DROP {}", keyword.to_uppercase())));
+        }
+        Err(SqlError::at(drop.name.span, format!("there is no {keyword} {name}")))
+    }
+}

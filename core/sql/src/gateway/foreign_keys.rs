@@ -1,0 +1,320 @@
+//! Foreign key checks and referential actions.
+//!
+//! As in PostgreSQL, both run as generated statements in the same transaction. Inserting a child
+//! row locks its parent FOR KEY SHARE, which blocks a concurrent delete.
+
+use super::Gateway;
+use super::write::RowChanges;
+use crate::catalog::{Catalog, ForeignKeyConstraint, Table};
+use crate::error::{Span, SqlError, SqlResult};
+use crate::executor::KeyInterner;
+use crate::operator::{BinaryOp, Comparison};
+use crate::parse::ast::{
+    Expr, ExprKind, Ident, LockStrength, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
+    SelectItem, TableRef, TableRefKind, TableWithJoins,
+};
+use crate::parse::statement::{Delete, ReferentialAction, Statement, Update};
+use crate::value::{Row, Value};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// A generated statement that checks a foreign key or cascades a write.
+#[derive(Clone, Debug)]
+pub(super) struct ForeignKeyAction {
+    pub(super) statement: Statement,
+    /// For a check: the required row count, and the error to raise otherwise.
+    pub(super) expected_rows: Option<(usize, SqlError)>,
+}
+
+impl Catalog {
+    /// Returns the foreign keys that reference `table`, with their child tables.
+    fn referencing<'c>(
+        &'c self,
+        table: &'c str,
+    ) -> impl Iterator<Item = (&'c Rc<Table>, &'c ForeignKeyConstraint)> {
+        let all =
+            self.tables.values().flat_map(|it| it.foreign_keys.iter().map(move |key| (it, key)));
+        all.filter(move |(_, key)| key.table == table)
+    }
+
+    /// Whether the table is the parent or child of any foreign key.
+    #[must_use]
+    pub fn has_foreign_key_links(&self, table: &str) -> bool {
+        self.tables.values().any(|it| {
+            let is_referenced = it.foreign_keys.iter().any(|key| key.table == table);
+            is_referenced || it.name == table && !it.foreign_keys.is_empty()
+        })
+    }
+}
+
+fn name(text: &str) -> Ident {
+    Ident { text: text.into(), span: Span::default() }
+}
+
+fn expr(kind: ExprKind) -> Expr {
+    Expr { kind, span: Span::default(), height: 4 }
+}
+
+fn column(table: &Table, at: usize) -> Expr {
+    expr(ExprKind::Column(None, name(&table.columns[at].name)))
+}
+
+/// Builds the predicate `(columns) IN (keys)`.
+fn key_predicate(table: &Table, columns: &[usize], keys: &[Vec<Value>]) -> Expr {
+    if let [at] = columns {
+        let keys = keys.iter().map(|key| expr(ExprKind::Literal(key[0].clone())));
+        return expr(ExprKind::InList(column(table, *at).into(), keys.collect(), false));
+    }
+    let equal = |(at, value): (&usize, &Value)| {
+        let value = expr(ExprKind::Literal(value.clone()));
+        let rest = vec![(BinaryOp::Compare(Comparison::Equal), value)];
+        expr(ExprKind::Chain(column(table, *at).into(), rest))
+    };
+    let all = |key: &Vec<Value>| expr(ExprKind::And(columns.iter().zip(key).map(equal).collect()));
+    expr(ExprKind::Or(keys.iter().map(all).collect()))
+}
+
+fn select_for_key_share(
+    table: &Table,
+    columns: &[usize],
+    keys: &[Vec<Value>],
+    limit: Option<i64>,
+) -> Statement {
+    let span = Span::default();
+    let kind = TableRefKind::Named(name(&table.name));
+    let source = TableRef { kind, alias: None, columns: Vec::new(), lateral: false, span };
+    let select = Select {
+        distinct: false,
+        distinct_on: Vec::new(),
+        items: columns.iter().map(|at| SelectItem::Expr(column(table, *at), None)).collect(),
+        from: vec![TableWithJoins { first: source, joins: Vec::new() }],
+        filter: Some(key_predicate(table, columns, keys)),
+        group_by: Vec::new(),
+        having: None,
+        windows: Vec::new(),
+        span,
+    };
+    let (strength, busy) = (LockStrength::KeyShare, LockWaitPolicy::Wait);
+    Statement::Query(Query {
+        with: Vec::new(),
+        first: QueryTerm::Select(select.into()),
+        rest: Vec::new(),
+        order_by: Vec::new(),
+        limit: limit.map(|limit| expr(ExprKind::Literal(Value::Integer(limit)))),
+        offset: None,
+        locks: vec![LockingClause { span, strength, tables: Vec::new(), wait_policy: busy }],
+    })
+}
+
+fn update(table: &Table, set: Vec<(Ident, Expr)>, filter: Expr) -> Statement {
+    Statement::Update(Update {
+        with: Vec::new(),
+        table: name(&table.name),
+        alias: None,
+        assignments: set,
+        from: Vec::new(),
+        filter: Some(filter),
+        conflict: crate::parse::statement::ConflictResolution::Fail,
+        returning: Vec::new(),
+    })
+}
+
+/// Returns the distinct keys without NULLs, as a list and as a set.
+fn distinct_keys<'r>(
+    rows: impl Iterator<Item = &'r Row>,
+    columns: &[usize],
+) -> (Vec<Vec<Value>>, KeyInterner) {
+    let (mut all, mut seen) = (Vec::new(), KeyInterner::default());
+    for row in rows {
+        let key: Vec<Value> = columns.iter().map(|at| row[*at].clone()).collect();
+        if !key.iter().any(Value::is_null) && seen.intern(&key).1 {
+            all.push(key);
+        }
+    }
+    (all, seen)
+}
+
+impl Gateway {
+    /// Whether the statement writes to either side of a foreign key, and so needs a transaction.
+    #[must_use]
+    pub fn involves_foreign_keys(&self, statement: &Statement) -> bool {
+        let table = match statement {
+            Statement::Insert(insert) => &insert.table,
+            Statement::Update(update) => &update.table,
+            Statement::Delete(delete) => &delete.table,
+            _ => return false,
+        };
+        self.catalog.has_foreign_key_links(&table.text)
+    }
+
+    pub(super) fn foreign_key_actions(
+        &self,
+        table: &Table,
+        change: &RowChanges,
+        command: &str,
+    ) -> Vec<ForeignKeyAction> {
+        let mut all = Vec::new();
+        let old = || change.before_update.iter().chain(&change.deleted_rows);
+        for foreign_key in &table.foreign_keys {
+            let Some(other) = self.catalog.tables.get(&foreign_key.table) else { continue };
+            // Keys that were already referenced need no check.
+            let (_, seen) = distinct_keys(old(), &foreign_key.columns);
+            let (mut new, _) = distinct_keys(change.inserted.iter(), &foreign_key.columns);
+            new.retain(|key| seen.find(key).is_none());
+            if !new.is_empty() {
+                let message = format!(
+                    "insert or update on table \"{}\" violates foreign key constraint \"{}\"",
+                    table.name, foreign_key.name
+                );
+                let hint = format!("{} has no such row", other.name);
+                let expected_rows = Some((new.len(), SqlError::new(message).hint(hint)));
+                let statement =
+                    select_for_key_share(other, &foreign_key.referenced_columns, &new, None);
+                all.push(ForeignKeyAction { statement, expected_rows });
+            }
+        }
+        for (other, foreign_key) in self.catalog.referencing(&table.name) {
+            let (_, surviving_keys) =
+                distinct_keys(change.inserted.iter(), &foreign_key.referenced_columns);
+            let removed_rows: Vec<&Row> = old()
+                .filter(|row| {
+                    let key = foreign_key
+                        .referenced_columns
+                        .iter()
+                        .map(|at| row[*at].clone())
+                        .collect::<Vec<_>>();
+                    surviving_keys.find(&key).is_none()
+                })
+                .collect();
+            let (removed_keys, _) =
+                distinct_keys(removed_rows.iter().copied(), &foreign_key.referenced_columns);
+            if removed_keys.is_empty() {
+                continue;
+            }
+            let deletes = command == "DELETE";
+            let action = if deletes { foreign_key.on_delete } else { foreign_key.on_update };
+            match action {
+                ReferentialAction::Restrict => {
+                    let message = format!(
+                        "update or delete on table \"{}\" violates foreign key constraint \"{}\" on table \"{}\"",
+                        table.name, foreign_key.name, other.name
+                    );
+                    let statement =
+                        select_for_key_share(other, &foreign_key.columns, &removed_keys, Some(1));
+                    all.push(ForeignKeyAction {
+                        statement,
+                        expected_rows: Some((0, SqlError::new(message))),
+                    });
+                }
+                ReferentialAction::SetNull => {
+                    let set = foreign_key.columns.iter().map(|at| {
+                        (name(&other.columns[*at].name), expr(ExprKind::Literal(Value::Null)))
+                    });
+                    let filter = key_predicate(other, &foreign_key.columns, &removed_keys);
+                    let statement = update(other, set.collect(), filter);
+                    all.push(ForeignKeyAction { statement, expected_rows: None });
+                }
+                ReferentialAction::Cascade if deletes => {
+                    let filter = Some(key_predicate(other, &foreign_key.columns, &removed_keys));
+                    let table = name(&other.name);
+                    let (from, returning) = (Vec::new(), Vec::new());
+                    let delete =
+                        Delete { with: Vec::new(), table, alias: None, from, filter, returning };
+                    all.push(ForeignKeyAction {
+                        statement: Statement::Delete(delete),
+                        expected_rows: None,
+                    });
+                }
+                ReferentialAction::Cascade => {
+                    for row in removed_rows {
+                        let new = change
+                            .inserted
+                            .iter()
+                            .find(|it| it.last() == row.get(table.columns.len()));
+                        let Some(new) = new else { continue };
+                        let set =
+                            foreign_key.columns.iter().zip(&foreign_key.referenced_columns).map(
+                                |(at, target)| {
+                                    let value = expr(ExprKind::Literal(new[*target].clone()));
+                                    (name(&other.columns[*at].name), value)
+                                },
+                            );
+                        let old = foreign_key
+                            .referenced_columns
+                            .iter()
+                            .map(|at| row[*at].clone())
+                            .collect();
+                        let filter = key_predicate(other, &foreign_key.columns, &[old]);
+                        let statement = update(other, set.collect(), filter);
+                        all.push(ForeignKeyAction { statement, expected_rows: None });
+                    }
+                }
+            }
+        }
+        all
+    }
+
+    pub(super) fn bind_foreign_keys(
+        &self,
+        table: &Table,
+        create: &crate::parse::statement::CreateTable,
+    ) -> SqlResult<Vec<ForeignKeyConstraint>> {
+        let mut all = Vec::with_capacity(create.foreign_keys.len());
+        for spec in &create.foreign_keys {
+            let is_self_reference = spec.table.text == table.name;
+            let other = if is_self_reference {
+                Rc::new(table.clone())
+            } else {
+                self.resolve_table(&spec.table)?
+            };
+            let columns = spec.columns.iter().map(|it| super::dml::column_position(table, it));
+            let columns = columns.collect::<SqlResult<Vec<usize>>>()?;
+            let targets = if spec.referenced_columns.is_empty() {
+                let primary = other.indexes.iter().find(|it| it.primary);
+                primary.map_or_else(Vec::new, |it| it.columns.clone())
+            } else {
+                let targets = spec
+                    .referenced_columns
+                    .iter()
+                    .map(|it| super::dml::column_position(&other, it));
+                targets.collect::<SqlResult<Vec<usize>>>()?
+            };
+            let same = |columns: &[usize]| {
+                columns.len() == targets.len() && targets.iter().all(|it| columns.contains(it))
+            };
+            let is_unique = other.indexes.iter().any(|it| it.is_unique_key() && same(&it.columns));
+            if !is_unique || targets.len() != columns.len() {
+                let message = format!("nothing in {} is unique in these columns", other.name);
+                return Err(SqlError::at(spec.table.span, message)
+                    .hint("a foreign key names a primary key, or other columns that are unique"));
+            }
+            let names: Vec<&str> = spec.columns.iter().map(|it| it.text.as_str()).collect();
+            let name = format!("{}_{}_fkey", table.name, names.join("_"));
+            let (on_delete, on_update) = (spec.on_delete, spec.on_update);
+            let table = other.name.clone();
+            all.push(ForeignKeyConstraint {
+                name,
+                columns,
+                table,
+                referenced_columns: targets,
+                on_delete,
+                on_update,
+            });
+        }
+        Ok(all)
+    }
+
+    pub(super) fn check_not_referenced(&self, table: &Ident) -> SqlResult<()> {
+        let mut referencing =
+            self.catalog.referencing(&table.text).filter(|(it, _)| it.name != table.text);
+        match referencing.next() {
+            None => Ok(()),
+            Some((other, _)) => {
+                let message = format!("rows of {} name those of {}", other.name, table.text);
+                Err(SqlError::at(table.span, message).hint("drop that table first"))
+            }
+        }
+    }
+}

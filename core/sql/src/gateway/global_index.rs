@@ -1,0 +1,163 @@
+//! Global secondary indexes, stored as tables sharded by the first indexed column.
+//!
+//! An entry has its row's ID and layout, with NULL in all but the indexed, included and shard key
+//! columns. Transactions, snapshots and storage therefore treat it like any row. A synchronous
+//! index costs a write one more round. Changes to an ASYNC index wait in the gateway's outbox from
+//! commit until REFRESH INDEX.
+
+use super::Gateway;
+use super::ddl::command_complete;
+use super::dml::as_row_id;
+use super::job::JobState;
+use super::write::RowChanges;
+use crate::catalog::{Index, Table};
+use crate::error::{SqlError, SqlResult};
+use crate::parse::ast::Ident;
+use crate::parse::statement::IndexScope;
+use crate::shard::{RecheckRows, ShardRequest, Sharding, ShardingRule};
+use crate::value::{Row, Value};
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// Requests sent in parallel, each with its destination shard.
+pub(super) type RequestRound = Vec<(usize, ShardRequest)>;
+
+/// The old and new index entry for each row ID.
+pub(super) type IndexDelta = BTreeMap<i64, (Option<Row>, Option<Row>)>;
+
+/// Pending changes by index name.
+pub(super) type AsyncIndexDeltas = Vec<(String, IndexDelta)>;
+
+/// Returns `None` for a row outside a partial index or with a NULL leading key, which no lookup can
+/// match.
+fn index_entry(table: &Table, index: &Index, row: &Row) -> Option<Row> {
+    let value = |(at, value): (usize, &Value)| {
+        let is_stored = index.references_column(at) || table.sharding.columns.contains(&at);
+        if is_stored || at == table.columns.len() { value.clone() } else { Value::Null }
+    };
+    (!row[*index.columns.first()?].is_null() && index.includes_row(row))
+        .then(|| row.iter().enumerate().map(value).collect())
+}
+
+pub(super) fn index_delta(table: &Table, index: &Index, change: &RowChanges) -> IndexDelta {
+    let mut delta = IndexDelta::new();
+    for row in change.before_update.iter().chain(&change.deleted_rows).chain(&change.replaced) {
+        delta.entry(row.last().map_or(0, as_row_id)).or_default().0 =
+            index_entry(table, index, row);
+    }
+    for row in &change.inserted {
+        delta.entry(row.last().map_or(0, as_row_id)).or_default().1 =
+            index_entry(table, index, row);
+    }
+    delta
+}
+
+pub(super) fn write_round(table: &Table, per_shard: Vec<(Vec<i64>, Vec<Row>)>) -> RequestRound {
+    let per_shard = per_shard.into_iter().enumerate();
+    let per_shard =
+        per_shard.filter(|(_, (deleted, inserted))| !deleted.is_empty() || !inserted.is_empty());
+    per_shard
+        .map(|(shard, (deleted, inserted))| {
+            (shard, ShardRequest::Write(table.name.clone(), deleted, inserted))
+        })
+        .collect()
+}
+
+/// Sends the rounds in sequence, then completes with `tag`. A shard accepts one write per round.
+pub(super) fn send_rounds(rounds: Vec<RequestRound>, tag: &str) -> JobState {
+    let rounds = rounds.into_iter().rev().filter(|it| !it.is_empty());
+    rounds.fold(command_complete(tag), |next_state, round| JobState::Send(round, next_state.into()))
+}
+
+impl Gateway {
+    /// Defines the backing table of a global index. `None` if a local index suffices because one
+    /// shard has all rows.
+    pub(super) fn global_index_table(&self, table: &Table, index: &Index) -> Option<Rc<Table>> {
+        let is_unsharded =
+            self.settings.shards == 1 || table.sharding.rule == ShardingRule::Reference;
+        if is_unsharded || index.scope == IndexScope::Local {
+            return None;
+        }
+        let local =
+            Index { unique: false, scope: IndexScope::Local, backing_table: None, ..index.clone() };
+        let sharding = Sharding::by_column(*index.columns.first()?, ShardingRule::Hash);
+        Some(Rc::new(Table {
+            name: index.name.clone(),
+            indexes: vec![local],
+            sharding,
+            ..table.clone()
+        }))
+    }
+
+    pub(super) fn index_write_round(&self, entries: &Table, delta: &IndexDelta) -> RequestRound {
+        let mut per_shard: Vec<(Vec<i64>, Vec<Row>)> =
+            vec![Default::default(); self.settings.shards];
+        let shard = |entry: &Row| self.shard_of(entries, entry);
+        for (row_id, (old, new)) in delta.iter().filter(|(_, (old, new))| old != new) {
+            old.iter().for_each(|it| per_shard[shard(it)].0.push(*row_id));
+            new.iter().for_each(|it| per_shard[shard(it)].1.push(Rc::clone(it)));
+        }
+        write_round(entries, per_shard)
+    }
+
+    /// The rounds that build a global index from all rows of its table.
+    pub(super) fn backfill(&self, table: &Table, index: &Index, rows: &[Row]) -> Vec<RequestRound> {
+        let Some(entries) = &index.backing_table else { return Vec::new() };
+        let delta = index_delta(
+            table,
+            index,
+            &RowChanges { inserted: rows.to_vec(), ..RowChanges::default() },
+        );
+        vec![
+            self.broadcast(&ShardRequest::DefineTable(Rc::clone(entries))),
+            self.index_write_round(entries, &delta),
+        ]
+    }
+
+    pub(super) fn drop_global_index(&mut self, index: &Index) -> Option<RequestRound> {
+        let name = &index.backing_table.as_ref()?.name;
+        self.outbox.remove(name);
+        Some(self.broadcast(&ShardRequest::DropTable(name.clone())))
+    }
+
+    /// Extends a recheck to the rows' global index entries, since the latest version of a row may
+    /// be on another shard.
+    pub(super) fn include_index_entries(&self, recheck_rows: RecheckRows) -> RecheckRows {
+        let rows = recheck_rows?;
+        let mut all = rows.to_vec();
+        for (name, row_ids) in rows.iter() {
+            let table = self.catalog.tables.get(&String::from(&**name));
+            for index in
+                table.iter().flat_map(|it| &it.indexes).filter(|it| it.backing_table.is_some())
+            {
+                all.push((index.name.as_str().into(), row_ids.clone()));
+            }
+        }
+        Some(all.into())
+    }
+
+    /// Puts committed changes into the outbox.
+    pub(super) fn enqueue_index_deltas(&mut self, queued: AsyncIndexDeltas) {
+        for (index, delta) in queued {
+            let outbox = self.outbox.entry(index).or_default();
+            for (row_id, (old, new)) in delta.iter() {
+                let old = outbox.get(row_id).map_or(old, |it| &it.0).clone();
+                outbox.insert(*row_id, (old, new.clone()));
+            }
+        }
+    }
+
+    /// REFRESH INDEX: empties the outbox of an index.
+    pub(super) fn refresh_index(&mut self, name: &Ident) -> SqlResult<JobState> {
+        let Some(index) = self.catalog.index(&name.text) else {
+            return Err(SqlError::at(name.span, format!("there is no index {}", name.text)));
+        };
+        let pending = index.backing_table.as_ref().zip(self.outbox.remove(&name.text));
+        let round = pending.map(|(entries, delta)| self.index_write_round(entries, &delta));
+        Ok(send_rounds(round.into_iter().collect(), "REFRESH INDEX"))
+    }
+}

@@ -1,0 +1,223 @@
+//! Unique-key locks. A write waits for transactions that insert the same key or modify a row that
+//! has it.
+//!
+//! New rows are checked in order, index by index, as if inserted one at a time. A row that would be
+//! rejected or skipped anyway does not wait.
+
+use super::Gateway;
+use super::lock::LockTarget;
+use super::transaction::Transaction;
+use super::write::{WriteExecution, WritePhase};
+use crate::error::SqlResult;
+use crate::parse::ast::LockStrength;
+use crate::parse::statement::ConflictResolution;
+use crate::shard::ShardResponse;
+use crate::value::Value;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// Row IDs by index position and key.
+type ExistingRows = BTreeMap<(usize, Vec<Value>), Vec<i64>>;
+
+impl Gateway {
+    pub(super) fn current_transaction_mut(&mut self) -> Option<&mut Transaction> {
+        self.transactions.open.get_mut(&self.current_txn?)
+    }
+}
+
+impl WriteExecution {
+    /// Locks the unique keys of the new rows and records those held by other transactions.
+    pub(super) fn lock_unique_keys(&mut self, gateway: &mut Gateway) {
+        self.contended_keys.clear();
+        let Some(txn_id) = gateway.current_txn.filter(|_| self.change.writes_unique_keys) else {
+            return;
+        };
+        let locks = &mut gateway.transactions.locks;
+        if self.first_lock_sequence == 0 {
+            self.first_lock_sequence = locks.next_sequence();
+        }
+        let name: Rc<str> = self.table.name.as_str().into();
+        for (row_index, row) in self.change.inserted.iter().enumerate() {
+            for (at, index) in self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique) {
+                let key = index.key(row);
+                // NULL keys never conflict.
+                if key.iter().any(Value::is_null) {
+                    continue;
+                }
+                let target = LockTarget::Key(Rc::clone(&name), at, key);
+                if let Err(blockers) = locks.try_acquire(txn_id, target, LockStrength::Update, true)
+                {
+                    self.contended_keys.push((row_index, at, blockers));
+                }
+            }
+        }
+    }
+
+    /// Releases the key locks of rows skipped by DO NOTHING.
+    pub(super) fn release_skipped_keys(&mut self, gateway: &mut Gateway) {
+        if let (Some(txn_id), ConflictResolution::Ignore) =
+            (gateway.current_txn, self.options.conflict)
+        {
+            gateway.transactions.locks.release(txn_id, self.first_lock_sequence);
+            self.lock_unique_keys(gateway);
+        }
+    }
+
+    /// Returns whether the write can proceed, given the results of its uniqueness probes. A blocked
+    /// write keeps only the key locks that precede the conflict, and restarts afterwards.
+    pub(super) fn check_key_locks(
+        &mut self,
+        gateway: &mut Gateway,
+        probes: &[(usize, usize)],
+        answers: &[ShardResponse],
+    ) -> SqlResult<bool> {
+        let Some(txn_id) = gateway.current_txn else { return Ok(true) };
+        let existing = self.existing_rows(probes, answers);
+        let (blockers, blocked_at) = self.find_blockers(gateway, txn_id, probes, &existing)?;
+        let locks = &mut gateway.transactions.locks;
+        if blockers.is_empty() {
+            locks.stop_waiting(txn_id);
+            return Ok(true);
+        }
+        locks.release(txn_id, self.first_lock_sequence);
+        let name: Rc<str> = self.table.name.as_str().into();
+        // A plain insert already holds the blocked row's earlier index keys. With conflict handling
+        // it holds none, since the row may be skipped.
+        let tolerates_conflict =
+            self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
+        for (row_index, row) in self.change.inserted.iter().enumerate().take(blocked_at.0 + 1) {
+            let index_limit = if row_index < blocked_at.0 {
+                usize::MAX
+            } else {
+                blocked_at.1 * usize::from(!tolerates_conflict)
+            };
+            let unique = self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
+            for (at, index) in unique.take_while(|(at, _)| *at < index_limit) {
+                let key = index.key(row);
+                if !key.iter().any(Value::is_null) {
+                    let _ = locks.try_acquire(
+                        txn_id,
+                        LockTarget::Key(Rc::clone(&name), at, key),
+                        LockStrength::Update,
+                        true,
+                    );
+                }
+            }
+        }
+        self.phase = WritePhase::Begin;
+        gateway.wait(txn_id, blockers)?;
+        Ok(false)
+    }
+
+    /// Collects the probed rows that this statement does not delete.
+    fn existing_rows(&self, probes: &[(usize, usize)], answers: &[ShardResponse]) -> ExistingRows {
+        let mut deleted = BTreeSet::new();
+        for (_, row_id) in &self.change.deleted {
+            deleted.insert(*row_id);
+        }
+        let mut existing = ExistingRows::new();
+        for ((_, at), answer) in probes.iter().zip(answers) {
+            let ShardResponse::Rows(rows) = answer else { continue };
+            for row in rows {
+                let Some(Value::Integer(row_id)) = row.last() else { continue };
+                if !deleted.contains(row_id) {
+                    existing
+                        .entry((*at, self.table.indexes[*at].key(row)))
+                        .or_default()
+                        .push(*row_id);
+                }
+            }
+        }
+        existing
+    }
+
+    /// Returns the transactions to wait for, and the positions of the first blocked row and index.
+    fn find_blockers(
+        &self,
+        gateway: &mut Gateway,
+        txn_id: u64,
+        probes: &[(usize, usize)],
+        existing: &ExistingRows,
+    ) -> SqlResult<(Vec<u64>, (usize, usize))> {
+        if existing.is_empty() && self.contended_keys.is_empty() {
+            return Ok(Default::default());
+        }
+        // With conflict handling, an existing row must be visible, and also locked if it will be
+        // modified.
+        let tolerates_conflict =
+            self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
+        let is_probed = |at: &usize| probes.iter().any(|(_, probes)| probes == at);
+        let indexes: Vec<usize> = (0..self.table.indexes.len()).filter(is_probed).collect();
+        for (row_index, row) in self.change.inserted.iter().enumerate() {
+            for at in &indexes {
+                let row_ids = existing.get(&(*at, self.table.indexes[*at].key(row)));
+                for row_id in row_ids.into_iter().flatten() {
+                    let blockers = self.conflicting_row_blockers(
+                        gateway,
+                        txn_id,
+                        *row_id,
+                        tolerates_conflict,
+                    )?;
+                    if !blockers.is_empty() {
+                        return Ok((blockers, (row_index, *at)));
+                    }
+                }
+                if row_ids.is_some() {
+                    if !tolerates_conflict {
+                        // This row will raise a unique violation, so there is no reason to wait.
+                        return Ok(Default::default());
+                    }
+                    break;
+                }
+                if let Some((.., blockers)) =
+                    self.contended_keys.iter().find(|it| it.0 == row_index && it.1 == *at)
+                {
+                    return Ok((blockers.clone(), (row_index, *at)));
+                }
+            }
+        }
+        Ok(Default::default())
+    }
+
+    /// Returns the transactions to wait for when a new row conflicts with row `row_id`.
+    fn conflicting_row_blockers(
+        &self,
+        gateway: &mut Gateway,
+        txn_id: u64,
+        row_id: i64,
+        tolerates_conflict: bool,
+    ) -> SqlResult<Vec<u64>> {
+        let name: Rc<str> = self.table.name.as_str().into();
+        let modifies_row =
+            self.options.on_conflict.as_ref().is_some_and(|on_conflict| on_conflict.is_do_update())
+                || self.options.conflict == ConflictResolution::Replace;
+        let target = LockTarget::Row(Rc::clone(&name), row_id);
+        let locks = &mut gateway.transactions.locks;
+        if let Some(blockers) = locks.writer(txn_id, &target) {
+            // Queue for the row so that later writers cannot change it before the recheck.
+            locks.record_denied(txn_id, target, LockStrength::Share);
+            return Ok(vec![blockers]);
+        }
+        // A committing transaction's rows reach their shard before the commit completes.
+        if let Some(blockers) =
+            gateway.transactions.committing_writer(&name, row_id).filter(|it| *it != txn_id)
+        {
+            return Ok(vec![blockers]);
+        }
+        let locks = &mut gateway.transactions.locks;
+        if modifies_row
+            && let Err(blockers) =
+                locks.try_acquire(txn_id, target, LockStrength::NoKeyUpdate, true)
+        {
+            return Ok(blockers);
+        }
+        if tolerates_conflict
+            && gateway.transactions.changed_since_snapshot(txn_id, &name, row_id).is_some()
+        {
+            gateway.transactions.check_concurrent_update(txn_id, false)?;
+        }
+        Ok(Vec::new())
+    }
+}

@@ -1,0 +1,231 @@
+//! `INSERT ... ON CONFLICT DO NOTHING` and `DO UPDATE`.
+
+use super::dml::{as_row_id, column_position};
+use super::read::QueryExecution;
+use super::write::{WriteExecution, WritePhase, WriteStep};
+use super::{Gateway, default};
+use crate::bind::{Binder, RowProjection};
+use crate::catalog::Table;
+use crate::error::{SqlError, SqlResult};
+use crate::executor::KeyInterner;
+use crate::parse::ast::Ident;
+use crate::parse::statement::{self, ConflictTarget};
+use crate::partial_index::IndexPredicate;
+use crate::shard::ShardResponse;
+use crate::value::{Row, Value};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug)]
+pub(super) struct BoundOnConflict {
+    /// Positions of the unique indexes checked for conflicts.
+    pub(super) arbiters: Vec<usize>,
+    /// Assigned columns and their expressions; `None` for DO NOTHING.
+    update: Option<(Vec<usize>, RowProjection)>,
+}
+
+impl BoundOnConflict {
+    pub(super) fn is_do_update(&self) -> bool {
+        self.update.is_some()
+    }
+}
+
+impl Gateway {
+    pub(super) fn bind_on_conflict(
+        &self,
+        table: &Rc<Table>,
+        alias: Option<&Ident>,
+        on_conflict: &statement::OnConflictClause,
+    ) -> SqlResult<Rc<BoundOnConflict>> {
+        let predicate =
+            self.bind_index_predicate(table, alias, on_conflict.index_predicate.as_ref())?;
+        let arbiters = arbiters(table, on_conflict, predicate.as_ref())?;
+        let Some((set, filter)) = &on_conflict.do_update else {
+            return Ok(Rc::new(BoundOnConflict { arbiters, update: None }));
+        };
+        let mut positions = Vec::with_capacity(set.len());
+        let mut values = Vec::with_capacity(set.len());
+        for (name, expr) in set {
+            let at = column_position(table, name)?;
+            if positions.contains(&at) {
+                return Err(SqlError::at(name.span, format!("{} is set twice", name.text)));
+            }
+            positions.push(at);
+            values.push(default::expand_expr(expr, table, at));
+        }
+        let binder = Binder::new(&self.catalog, self.settings.dialect);
+        let projection = binder.bind_do_update(table, alias, &values, filter.as_ref())?;
+        Ok(Rc::new(BoundOnConflict { arbiters, update: Some((positions, projection)) }))
+    }
+
+    /// Plans the evaluation of expressions over materialized rows.
+    pub(super) fn plan_projection(
+        &self,
+        plan_projection: &RowProjection,
+        rows: &[Row],
+    ) -> SqlResult<QueryExecution> {
+        self.plan_read(plan_projection.plan(rows), &plan_projection.column_info, false)
+    }
+}
+
+/// Infers the arbiter indexes from a column list or constraint name. A partial index qualifies if
+/// the conflict target's WHERE implies its predicate.
+fn arbiters(
+    table: &Table,
+    on_conflict: &statement::OnConflictClause,
+    predicate: Option<&IndexPredicate>,
+) -> SqlResult<Vec<usize>> {
+    let is_implied =
+        |partial: &IndexPredicate| predicate.is_some_and(|it| partial.is_implied_by(&it.condition));
+    let indexes = || table.indexes.iter().enumerate();
+    let unique =
+        || indexes().filter(|(_, it)| it.unique && it.partial.as_ref().is_none_or(is_implied));
+    let found: Vec<usize> = match &on_conflict.target {
+        ConflictTarget::Constraint(name) => {
+            unique().filter(|(_, it)| it.name == name.text).map(|(at, _)| at).collect()
+        }
+        ConflictTarget::Columns(names) => {
+            let positions =
+                names.iter().map(|it| column_position(table, it)).collect::<SqlResult<Vec<_>>>()?;
+            let same = |columns: &[usize]| {
+                columns.iter().all(|it| positions.contains(it))
+                    && positions.iter().all(|it| columns.contains(it))
+            };
+            unique().filter(|(_, it)| same(&it.columns)).map(|(at, _)| at).collect()
+        }
+    };
+    if !found.is_empty() {
+        return Ok(found);
+    }
+    let names: Vec<String> = unique()
+        .map(|(_, index)| format!("({})", table.format_column_names(&index.columns)))
+        .collect();
+    let error =
+        SqlError::at(on_conflict.span, format!("nothing in {} is unique in this", table.name));
+    Err(if names.is_empty() { error } else { error.hint(format!("unique: {}", names.join(", "))) })
+}
+
+impl WriteExecution {
+    /// Pairs new rows with the existing rows they conflict with. Returns the query that evaluates
+    /// DO UPDATE, or `None` after applying DO NOTHING.
+    pub(super) fn match_conflicts(
+        &mut self,
+        gateway: &Gateway,
+        probes: &[(usize, usize)],
+        responses: Vec<ShardResponse>,
+    ) -> SqlResult<Option<WriteStep>> {
+        let Some(on_conflict) = self.options.on_conflict.clone() else { return Ok(None) };
+        let table = Rc::clone(&self.table);
+        let mut existing_keys: Vec<KeyInterner> =
+            table.indexes.iter().map(|_| KeyInterner::default()).collect();
+        let mut existing_rows: Vec<Vec<(usize, Row)>> = vec![Vec::new(); table.indexes.len()];
+        for ((shard, at), response) in probes.iter().zip(responses) {
+            let rows = match response {
+                ShardResponse::Rows(rows) => rows,
+                ShardResponse::Failed(error) => return Err(error),
+                ShardResponse::Done | ShardResponse::Groups(_) => {
+                    return Err(SqlError::new("a shard did not say what it found"));
+                }
+            };
+            for row in rows {
+                if existing_keys[*at].intern(&table.indexes[*at].key(&row)).1 {
+                    existing_rows[*at].push((*shard, row));
+                }
+            }
+        }
+        let mut conflicts = Vec::new();
+        for (new, row) in self.change.inserted.iter().enumerate() {
+            let found = on_conflict.arbiters.iter().find_map(|at| {
+                let key = table.indexes[*at].key(row);
+                let is_non_null = !key.iter().any(Value::is_null);
+                existing_keys[*at]
+                    .find(&key)
+                    .filter(|_| is_non_null)
+                    .map(|number| &existing_rows[*at][number])
+            });
+            if let Some((shard, old)) = found {
+                conflicts.push((new, *shard, Rc::clone(old)));
+            }
+        }
+        let Some((_, projection)) = &on_conflict.update else {
+            self.apply_on_conflict(gateway, &conflicts, &[])?;
+            return Ok(None);
+        };
+        let width = table.columns.len();
+        let pair = |(new, _, old): &(usize, usize, Row)| -> Row {
+            old.iter().chain(&self.change.inserted[*new][..width]).cloned().collect()
+        };
+        let pairs: Vec<Row> = conflicts.iter().map(pair).collect();
+        self.phase = WritePhase::EvalOnConflict(conflicts);
+        Ok(Some(WriteStep::Read(gateway.plan_projection(projection, &pairs)?.into())))
+    }
+
+    /// Inserts, skips or updates for each new row in order. `evaluated` holds the SET values and
+    /// WHERE result for each conflict.
+    pub(super) fn apply_on_conflict(
+        &mut self,
+        gateway: &Gateway,
+        conflicts: &[(usize, usize, Row)],
+        evaluated: &[Row],
+    ) -> SqlResult<()> {
+        let Some(on_conflict) = self.options.on_conflict.take() else { return Ok(()) };
+        let table = Rc::clone(&self.table);
+        let keys = |row: &Row| -> Vec<(usize, Vec<Value>)> {
+            let keys = on_conflict.arbiters.iter().map(|at| (*at, table.indexes[*at].key(row)));
+            keys.filter(|(_, key)| !key.iter().any(Value::is_null)).collect()
+        };
+        // Keys written and row IDs updated by this statement so far.
+        let mut written_keys: Vec<KeyInterner> =
+            table.indexes.iter().map(|_| KeyInterner::default()).collect();
+        let mut changed = KeyInterner::default();
+        let mut conflicts = conflicts.iter().zip(0..).peekable();
+        for (new, row) in core::mem::take(&mut self.change.inserted).into_iter().enumerate() {
+            let old = conflicts.next_if(|((at, ..), _)| *at == new);
+            let duplicate =
+                keys(&row).into_iter().find(|(at, key)| written_keys[*at].find(key).is_some());
+            if let Some((at, key)) = duplicate {
+                if on_conflict.update.is_none() {
+                    continue;
+                }
+                let error = table.unique_violation(&table.indexes[at], &key);
+                let message = format!("a row would be changed twice: {}", error.message);
+                return Err(SqlError::new(message)
+                    .hint("the rows of one INSERT must differ in what ON CONFLICT names"));
+            }
+            let row_id_of = |row: &Row| [Value::Integer(row.last().map_or(0, as_row_id))];
+            // The old key of an already updated row no longer conflicts.
+            let old = old.filter(|((_, _, old), _)| changed.find(&row_id_of(old)).is_none());
+            let row = match (old, &on_conflict.update) {
+                (None, _) => row,
+                (Some(_), None) => continue,
+                (Some(((_, shard, old), at)), Some((positions, _))) => {
+                    let evaluated: &[Value] = evaluated.get::<usize>(at).map_or(&[], |it| it);
+                    let filter_result = evaluated.get(positions.len());
+                    if filter_result
+                        .is_some_and(|it| !matches!(it, Value::Boolean(true) | Value::Integer(1)))
+                    {
+                        continue;
+                    }
+                    let mut next = old.to_vec();
+                    for (position, value) in positions.iter().zip(evaluated) {
+                        next[*position] = value.clone();
+                    }
+                    changed.intern(&row_id_of(old));
+                    self.change.before_update.push(Rc::clone(old));
+                    self.change.deleted.push((*shard, old.last().map_or(0, as_row_id)));
+                    gateway.coerce_and_validate(&table, next)?
+                }
+            };
+            for (at, key) in keys(&row) {
+                written_keys[at].intern(&key);
+            }
+            self.change.inserted.push(row);
+        }
+        self.count = self.change.inserted.len();
+        self.phase = WritePhase::Begin;
+        Ok(())
+    }
+}

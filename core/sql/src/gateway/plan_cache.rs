@@ -1,0 +1,220 @@
+//! Plan cache for point lookups.
+//!
+//! Only single-table queries of the form `indexed_column = integer` are cached. Reusing a plan
+//! replaces the literal and recomputes the target shard.
+
+use super::Gateway;
+use super::dml::Continuation;
+use super::job::JobState;
+use super::read::QueryExecution;
+use crate::catalog::Table;
+use crate::distributed_planner::{DistributedPlan, StageKind};
+use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
+use crate::operator::{BinaryOp, Comparison};
+use crate::parse::ast::{
+    Expr as AstExpr, ExprKind, Ident, Query, QueryTerm, Select, SelectItem, TableRefKind,
+};
+use crate::plan::Expr;
+use crate::shard::{AccessPath, ShardingRule};
+use crate::value::Value;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+const CAPACITY: usize = 16;
+
+#[derive(Clone, Debug)]
+pub(super) struct CachedPlan {
+    cache_key: String,
+    /// Compared by pointer to detect schema changes.
+    table: Rc<Table>,
+    schedule: DistributedPlan,
+    names: Vec<String>,
+}
+
+/// A query of the form `SELECT columns FROM table WHERE column = parameter`.
+pub(super) struct PointLookup<'q> {
+    pub(super) select: &'q Select,
+    pub(super) table: &'q Ident,
+    pub(super) column: &'q Ident,
+    parameter: i32,
+}
+
+impl<'q> PointLookup<'q> {
+    pub(super) fn from_query(query: &'q Query) -> Option<Self> {
+        let QueryTerm::Select(select) = &query.first else { return None };
+        let is_plain = query.with.is_empty()
+            && query.rest.is_empty()
+            && query.order_by.is_empty()
+            && query.limit.is_none()
+            && query.offset.is_none()
+            && query.locks.is_empty()
+            && !select.distinct
+            && select.distinct_on.is_empty()
+            && select.group_by.is_empty()
+            && select.having.is_none()
+            && select.windows.is_empty();
+        let is_column = |it: &SelectItem| match it {
+            SelectItem::Star(..) => true,
+            SelectItem::Expr(expr, _) => matches!(expr.kind, ExprKind::Column(..)),
+        };
+        let [from] = &select.from[..] else { return None };
+        let TableRefKind::Named(table) = &from.first.kind else { return None };
+        let (column, parameter) = equality(select.filter.as_ref()?)?;
+        let is_lookup = is_plain && from.joins.is_empty() && select.items.iter().all(is_column);
+        is_lookup.then_some(Self { select, table, column, parameter })
+    }
+
+    /// Encodes everything but the parameter.
+    fn cache_key(&self) -> String {
+        let mut cache_key = String::new();
+        let mut append = |tag: char, name: Option<&Ident>| {
+            cache_key.push('\0');
+            cache_key.push(tag);
+            cache_key += name.map_or("", |it| &it.text);
+        };
+        let source = &self.select.from[0].first;
+        append('t', Some(self.table));
+        append('a', source.alias.as_ref());
+        source.columns.iter().for_each(|it| append('r', Some(it)));
+        append('=', Some(self.column));
+        for item in &self.select.items {
+            match item {
+                SelectItem::Star(table, ..) => append('*', table.as_ref()),
+                SelectItem::Expr(expr, alias) => {
+                    if let ExprKind::Column(table, name) = &expr.kind {
+                        append('.', table.as_ref());
+                        append('c', Some(name));
+                    }
+                    append('n', alias.as_ref());
+                }
+            }
+        }
+        cache_key
+    }
+}
+
+/// Matches `column = integer`.
+fn equality(filter: &AstExpr) -> Option<(&Ident, i32)> {
+    let ExprKind::Chain(first, rest) = &filter.kind else { return None };
+    let [(BinaryOp::Compare(Comparison::Equal), value)] = &rest[..] else { return None };
+    match (&first.kind, &value.kind) {
+        (ExprKind::Column(None, column), ExprKind::Literal(Value::Integer(parameter))) => {
+            Some((column, i32::try_from(*parameter).ok()?))
+        }
+        _ => None,
+    }
+}
+
+fn are_columns(exprs: &[PhysicalExpr]) -> bool {
+    exprs.iter().all(|it| matches!(it, Expr::Column(_)))
+}
+
+impl CachedPlan {
+    /// Substitutes the parameter. `None` if the plan is not a simple index lookup.
+    fn rebind(&mut self, parameter: i32, shards: usize) -> Option<()> {
+        let [stage] = &mut self.schedule.stages[..] else { return None };
+        let StageKind::Remote { step, shards: target_shards, exchanges } = &mut stage.kind else {
+            return None;
+        };
+        let is_passthrough = match &self.schedule.root {
+            PhysicalPlan::StageOutput(0) => true,
+            PhysicalPlan::Project(input, exprs) => {
+                matches!(**input, PhysicalPlan::StageOutput(0)) && are_columns(exprs)
+            }
+            _ => false,
+        };
+        let mut step = Rc::make_mut(step);
+        if let PhysicalPlan::Project(input, exprs) = step {
+            if !are_columns(exprs) {
+                return None;
+            }
+            step = input;
+        }
+        let PhysicalPlan::Filter(input, exprs) = step else { return None };
+        let PhysicalPlan::Scan(_, AccessPath::Index(at, ranges)) = &mut **input else {
+            return None;
+        };
+        // A partial index may cover one parameter value but not another.
+        if self.table.indexes.get(*at)?.partial.is_some() {
+            return None;
+        }
+        let ([Expr::Compare(Comparison::Equal, operands)], [range]) =
+            (&mut exprs[..], &mut ranges[..])
+        else {
+            return None;
+        };
+        let (
+            (Expr::Column(ColumnSlot::Local(column)), Expr::Literal(filter_literal)),
+            [Expr::Literal(index_literal)],
+        ) = (&mut **operands, &mut range.equal[..])
+        else {
+            return None;
+        };
+        let is_number = |value: &Value| matches!(value, Value::Integer(_));
+        let is_point = range.low.is_empty() && range.high.is_empty() && exchanges.is_empty();
+        if !is_passthrough || !is_point || !is_number(filter_literal) || !is_number(index_literal) {
+            return None;
+        }
+        *filter_literal = Value::Integer(parameter.into());
+        *index_literal = filter_literal.clone();
+        let sharding = &self.table.sharding;
+        if sharding.rule != ShardingRule::Reference && sharding.columns.contains(column) {
+            // Part of a composite shard key does not determine the shard.
+            if sharding.columns.len() > 1 {
+                return None;
+            }
+            *target_shards =
+                vec![sharding.rule.shard(core::slice::from_ref(filter_literal), shards)];
+        }
+        Some(())
+    }
+}
+
+impl Gateway {
+    pub(super) fn cached_plan(&mut self, query: &Query) -> Option<JobState> {
+        if self.settings.keep_plans
+            || self.is_serializable()
+            || !self.catalog.statement_ctes.is_empty()
+        {
+            return None;
+        }
+        let lookup = PointLookup::from_query(query)?;
+        let table = self.catalog.tables.get(&lookup.table.text)?;
+        let cache_key = lookup.cache_key();
+        let cached = self.plan_cache.iter_mut().find(|it| it.cache_key == cache_key)?;
+        let is_same = Rc::ptr_eq(table, &cached.table);
+        // The planner prefers a sequential scan once the table is small.
+        let rows: u64 = self.sizes.get(&lookup.table.text)?.iter().sum();
+        if !is_same || rows <= crate::distributed_planner::SEQ_SCAN_MAX_ROWS {
+            return None;
+        }
+        cached.rebind(lookup.parameter, self.settings.shards)?;
+        let read = QueryExecution::new(cached.schedule.clone(), self.settings);
+        Some(JobState::Read(read.into(), Continuation::Return(cached.names.clone())))
+    }
+
+    /// Caches the plan of a point lookup, evicting the oldest entry if necessary.
+    pub(super) fn cache_plan(&mut self, query: &Query, read: &QueryExecution, names: &[String]) {
+        if self.settings.keep_plans
+            || self.is_serializable()
+            || !self.catalog.statement_ctes.is_empty()
+        {
+            return;
+        }
+        let Some(lookup) = PointLookup::from_query(query) else { return };
+        let Some(table) = self.catalog.tables.get(&lookup.table.text) else { return };
+        let mut cached = CachedPlan {
+            cache_key: lookup.cache_key(),
+            table: Rc::clone(table),
+            schedule: read.schedule().clone(),
+            names: names.to_vec(),
+        };
+        if cached.rebind(lookup.parameter, self.settings.shards).is_some() {
+            self.plan_cache.retain(|it| it.cache_key != cached.cache_key);
+            self.plan_cache.truncate(CAPACITY - 1);
+            self.plan_cache.insert(0, cached);
+        }
+    }
+}

@@ -1,0 +1,261 @@
+//! Row locking for UPDATE, DELETE and `SELECT ... FOR UPDATE`.
+//!
+//! If a row changed after the snapshot, READ COMMITTED reruns the query against its latest version,
+//! like PostgreSQL's EvalPlanQual. Stricter levels raise a serialization failure (first updater
+//! wins).
+
+use super::Gateway;
+use super::dml::{Continuation, as_row_id};
+use super::lock::LockTarget;
+use super::read::QueryExecution;
+use crate::catalog::Table;
+use crate::error::{SqlError, SqlResult};
+use crate::parse::ast::{LockStrength, LockWaitPolicy};
+use crate::parse::statement::IsolationLevel;
+use crate::shard::RecheckRows;
+use crate::value::{Row, Value};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// A table whose rows are locked.
+#[derive(Clone, Debug)]
+pub(super) struct RowLockTarget {
+    pub(super) table: Rc<str>,
+    pub(super) row_id_position: usize,
+    pub(super) strength: LockStrength,
+}
+
+/// Resumable state of locking the rows that a statement has read.
+#[derive(Clone, Debug)]
+pub(super) struct RowLocker {
+    pub(super) continuation: Continuation,
+    recheck_query: Box<QueryExecution>,
+    targets: Vec<RowLockTarget>,
+    wait_policy: LockWaitPolicy,
+    /// `None` for SELECT, `Some(None)` for DELETE; for UPDATE, the table and the assigned columns.
+    writes: Option<Option<(Rc<Table>, Vec<usize>)>>,
+    /// So many are wanted.
+    limit: Option<u64>,
+    /// Lock in row ID order, so that behavior does not depend on row placement.
+    sort_by_row_id: bool,
+    rows: Vec<Row>,
+    /// Index of the next row to lock.
+    next: usize,
+    /// Output for each row processed so far; empty while its recheck is pending or if that failed.
+    locked: Vec<Vec<Row>>,
+    /// Concurrently updated rows: the slot in `locked` and the row ID for each target.
+    changed: Vec<(usize, Vec<i64>)>,
+}
+
+pub(super) enum LockProgress {
+    Blocked,
+    /// Rerun the query against the latest versions of these rows.
+    Recheck(RecheckRows),
+    Done(Vec<Row>),
+}
+
+/// Whether an UPDATE changes a column of a unique index. In `row`, the new values follow the row
+/// ID.
+pub(super) fn changes_unique_key(table: &Table, positions: &[usize], row: &[Value]) -> bool {
+    let new = row.get(table.columns.len() + 1..).unwrap_or_default();
+    let mut changed = positions.iter().zip(new).filter(|(at, new)| row[**at] != **new);
+    changed.any(|(at, _)| table.indexes.iter().any(|it| it.unique && it.references_column(*at)))
+}
+
+impl RowLocker {
+    /// Wraps a continuation that needs row locks; returns any other unchanged as `Err`.
+    pub(super) fn for_continuation(
+        continuation: Continuation,
+        read: &QueryExecution,
+    ) -> Result<Self, Continuation> {
+        let target = |table: &Table, at: usize, strength| RowLockTarget {
+            table: table.name.as_str().into(),
+            row_id_position: at,
+            strength,
+        };
+        let (targets, wait_policy, writes, limit, sort_by_row_id) = match &continuation {
+            Continuation::Update(table, positions, _) => {
+                let target = target(table, table.columns.len(), LockStrength::NoKeyUpdate);
+                let writes = Some(Some((Rc::clone(table), positions.clone())));
+                (vec![target], LockWaitPolicy::Wait, writes, None, true)
+            }
+            Continuation::Delete(table, options) => {
+                let at = if options.full_rows { table.columns.len() } else { 1 };
+                (
+                    vec![target(table, at, LockStrength::Update)],
+                    LockWaitPolicy::Wait,
+                    Some(None),
+                    None,
+                    true,
+                )
+            }
+            Continuation::LockingSelect(lock) => {
+                let limit = lock.limit.map(|limit| limit.saturating_add(lock.offset));
+                (lock.targets.clone(), lock.wait_policy, None, limit, lock.sort_by_row_id)
+            }
+            _ => return Err(continuation),
+        };
+        let recheck_query = Box::new(read.clone());
+        let (rows, locked, changed) = (Vec::new(), Vec::new(), Vec::new());
+        Ok(Self {
+            continuation,
+            recheck_query,
+            targets,
+            wait_policy,
+            writes,
+            limit,
+            sort_by_row_id,
+            rows,
+            next: 0,
+            locked,
+            changed,
+        })
+    }
+
+    fn row_ids(&self, row: &Row) -> Vec<i64> {
+        self.targets.iter().map(|it| as_row_id(&row[it.row_id_position])).collect()
+    }
+
+    /// Accepts the result of the initial read or of a recheck.
+    pub(super) fn accept_rows(&mut self, rows: Vec<Row>) {
+        if self.changed.is_empty() {
+            self.rows = rows;
+            if self.sort_by_row_id {
+                let mut rows = core::mem::take(&mut self.rows);
+                rows.sort_by_cached_key(|row| self.row_ids(row));
+                self.rows = rows;
+            }
+            return;
+        }
+        for row in rows {
+            let row_ids = self.row_ids(&row);
+            if let Some((at, _)) =
+                self.changed.iter().find(|(_, changed_ids)| *changed_ids == row_ids)
+            {
+                self.locked[*at].push(row);
+            }
+        }
+        self.changed.clear();
+    }
+
+    pub(super) fn recheck_query(&self) -> Box<QueryExecution> {
+        self.recheck_query.clone()
+    }
+
+    fn recheck_rows(&self) -> RecheckRows {
+        let rows = |(at, target): (usize, &RowLockTarget)| {
+            let row_ids = self.changed.iter().map(|(_, row_ids)| row_ids[at]).collect();
+            (Rc::clone(&target.table), row_ids)
+        };
+        Some(self.targets.iter().enumerate().map(rows).collect())
+    }
+
+    /// Locks rows in order until done, blocked or in need of a recheck.
+    pub(super) fn acquire_locks(
+        &mut self,
+        gateway: &mut Gateway,
+        txn_id: u64,
+    ) -> SqlResult<LockProgress> {
+        'rows: while let Some(row) = self.rows.get(self.next) {
+            let count = || self.locked.iter().map(Vec::len).sum::<usize>() as u64;
+            if self.limit.is_some_and(|limit| count() >= limit) {
+                break;
+            }
+            let (mut changed, mut deleted) = (false, false);
+            for target in &self.targets {
+                // The row ID is NULL on the unmatched side of an outer join.
+                let Value::Integer(row_id) = row[target.row_id_position] else { continue };
+                let key_update = self.writes.as_ref().and_then(Option::as_ref);
+                let key_update =
+                    key_update.is_some_and(|(table, at)| changes_unique_key(table, at, row));
+                let strength = if key_update { LockStrength::Update } else { target.strength };
+                let lock_target = LockTarget::Row(Rc::clone(&target.table), row_id);
+                // Above READ COMMITTED, fail without waiting if the row has already changed.
+                if let Some(is_deleted) =
+                    gateway.transactions.changed_since_snapshot(txn_id, &target.table, row_id)
+                {
+                    gateway.transactions.check_concurrent_update(txn_id, is_deleted)?;
+                }
+                let locks = &mut gateway.transactions.locks;
+                if let Err(blockers) =
+                    locks.try_acquire(txn_id, lock_target, strength, self.writes.is_some())
+                {
+                    match self.wait_policy {
+                        LockWaitPolicy::Wait => {
+                            gateway.wait(txn_id, blockers)?;
+                            return Ok(LockProgress::Blocked);
+                        }
+                        LockWaitPolicy::NoWait => {
+                            let table = &target.table;
+                            return Err(SqlError::new(format!(
+                                "could not obtain lock on row in relation \"{table}\""
+                            )));
+                        }
+                        LockWaitPolicy::SkipLocked => {
+                            self.next += 1;
+                            continue 'rows;
+                        }
+                    }
+                }
+                if let Some(is_deleted) =
+                    gateway.transactions.changed_since_snapshot(txn_id, &target.table, row_id)
+                {
+                    gateway.transactions.check_concurrent_update(txn_id, is_deleted)?;
+                    (changed, deleted) = (true, deleted || is_deleted);
+                }
+            }
+            gateway.transactions.locks.stop_waiting(txn_id);
+            self.next += 1;
+            if deleted {
+                continue;
+            }
+            if !changed {
+                self.locked.push(vec![Rc::clone(row)]);
+                continue;
+            }
+            let row_ids = self.row_ids(row);
+            if !self.changed.iter().any(|(_, changed_ids)| *changed_ids == row_ids) {
+                self.changed.push((self.locked.len(), row_ids));
+                self.locked.push(Vec::new());
+            }
+            // Recheck now, to avoid locking more rows than LIMIT needs.
+            if self.limit.is_some() {
+                break;
+            }
+        }
+        if !self.changed.is_empty() {
+            return Ok(LockProgress::Recheck(self.recheck_rows()));
+        }
+        Ok(LockProgress::Done(core::mem::take(&mut self.locked).into_iter().flatten().collect()))
+    }
+}
+
+impl super::TransactionManager {
+    /// Handles a row changed since the snapshot: a serialization failure at any level above READ
+    /// COMMITTED.
+    pub(super) fn check_concurrent_update(&self, txn_id: u64, is_deleted: bool) -> SqlResult<()> {
+        if self
+            .open
+            .get(&txn_id)
+            .is_none_or(|txn_id| txn_id.level() == IsolationLevel::ReadCommitted)
+        {
+            return Ok(());
+        }
+        let operation = if is_deleted { "delete" } else { "update" };
+        Err(SqlError::new(format!("could not serialize access due to concurrent {operation}")))
+    }
+}
+
+impl Gateway {
+    /// Records a lock wait, or fails if it would deadlock.
+    pub(super) fn wait(&mut self, txn_id: u64, blockers: Vec<u64>) -> SqlResult<()> {
+        if self.transactions.locks.wait(txn_id, blockers) {
+            Ok(())
+        } else {
+            Err(SqlError::new("deadlock detected"))
+        }
+    }
+}

@@ -1,0 +1,307 @@
+//! Serializable snapshot isolation (SSI; Cahill, Röhm and Fekete, 2008), with the commit ordering
+//! and read-only optimizations of Ports and Grittner (2012).
+//!
+//! A transaction that reads data without seeing a concurrent write to it has an rw-conflict out to
+//! the writer. Every serialization anomaly contains a dangerous structure `in -> pivot -> out` of
+//! two such edges in which `out` commits first. One of the three is aborted, so false positives are
+//! possible.
+//!
+//! Unlike PostgreSQL's tuple and page locks, predicate locks here are the scan predicates
+//! themselves, which also catches phantoms.
+
+use super::Gateway;
+use crate::dialect::Dialect;
+use crate::error::{SqlError, SqlResult};
+use crate::executor::{Executor, PhysicalExpr, ResourceMeter};
+use crate::limits;
+use crate::optimizer::compile_scalar;
+use crate::plan::{LogicalOp, LogicalPlan, PlanExpr};
+use crate::shard::Snapshot;
+use crate::value::Row;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+
+const SERIALIZATION_FAILURE: &str =
+    "could not serialize access due to read/write dependencies among transactions";
+
+/// A SIREAD lock on the rows of a table that satisfy all conditions.
+#[derive(Clone, Debug)]
+pub(super) struct PredicateLock {
+    table: Rc<str>,
+    conditions: Vec<PhysicalExpr>,
+}
+
+/// A table and a row's before or after image. `None` is an unknown row and matches every predicate.
+type WrittenRow = (Rc<str>, Option<Row>);
+
+#[derive(Clone, Debug, Default)]
+struct SsiTxn {
+    snapshot: Snapshot,
+    predicate_locks: Vec<PredicateLock>,
+    writes: Vec<WrittenRow>,
+    /// Readers that must serialize before this transaction; `out_conflicts` are writers that must
+    /// follow it.
+    in_conflicts: Vec<u64>,
+    out_conflicts: Vec<u64>,
+    /// Commit sequence number, once committed.
+    commit: Option<u64>,
+    /// Chosen as a victim; fails at its next check.
+    doomed: bool,
+    /// A prepared transaction cannot be a victim and may commit at any time.
+    prepared: bool,
+    /// Declared READ ONLY.
+    read_only: bool,
+}
+
+/// The rw-conflict graph of active serializable transactions and the committed ones that overlap
+/// them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SsiTracker(BTreeMap<u64, SsiTxn>);
+
+/// Returns one lock for each table scan in the plan, including subqueries.
+pub(super) fn predicate_locks(plan: &LogicalPlan) -> Vec<PredicateLock> {
+    let mut locks = Vec::new();
+    collect_locks(plan, &mut locks);
+    locks
+}
+
+fn collect_locks(plan: &LogicalPlan, locks: &mut Vec<PredicateLock>) {
+    let lock = |table: &str, conditions| PredicateLock { table: table.into(), conditions };
+    match &plan.operation {
+        LogicalOp::Scan(table) => locks.push(lock(&table.name, Vec::new())),
+        LogicalOp::Filter(input, conditions) => match &input.operation {
+            LogicalOp::Scan(table) => {
+                // Dropping a predicate with a subquery is safe: it only widens the lock.
+                let predicates =
+                    conditions.iter().filter_map(|it| compile_scalar(it, &input.columns).ok());
+                locks.push(lock(&table.name, predicates.collect()));
+            }
+            _ => collect_locks(input, locks),
+        },
+        _ => plan.for_each_input(&mut |input| collect_locks(input, locks)),
+    }
+    plan.for_each_expr(&mut |expr| collect_subquery_locks(expr, locks));
+}
+
+fn collect_subquery_locks(expr: &PlanExpr, locks: &mut Vec<PredicateLock>) {
+    if let Some(query) = expr.subquery() {
+        collect_locks(query, locks);
+    }
+    expr.for_each_child(&mut |part| collect_subquery_locks(part, locks));
+}
+
+impl PredicateLock {
+    fn covers(&self, (table, row): &WrittenRow) -> bool {
+        if self.table != *table {
+            return false;
+        }
+        let Some(row) = row else { return true };
+        let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
+        let dialect = Dialect::Postgres;
+        let run = Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
+        // Conservatively treat an evaluation error as a match.
+        self.conditions
+            .iter()
+            .all(|it| run.evaluate_predicate(it, row).map_or(true, |it| it == Some(true)))
+    }
+}
+
+impl SsiTracker {
+    /// Starts tracking a transaction when it takes its snapshot.
+    pub(super) fn register(&mut self, txn_id: u64, snapshot: &Snapshot, read_only: bool) {
+        let txn = || SsiTxn { snapshot: snapshot.clone(), read_only, ..SsiTxn::default() };
+        self.0.entry(txn_id).or_insert_with(txn);
+    }
+
+    pub(super) fn active_writers(&self) -> Vec<u64> {
+        self.0
+            .iter()
+            .filter(|(_, it)| it.commit.is_none() && !it.read_only)
+            .map(|(txn_id, _)| *txn_id)
+            .collect()
+    }
+
+    /// Returns the commit sequence numbers of the transaction's committed out-conflicts.
+    pub(super) fn out_conflict_commits(&self, txn_id: u64) -> Vec<u64> {
+        let out_conflicts = self.0.get(&txn_id).map_or(&[][..], |it| &it.out_conflicts);
+        out_conflicts.iter().filter_map(|it| self.0.get(it)?.commit).collect()
+    }
+
+    /// Runs the last check that can fail this transaction. Later conflicts abort other transactions
+    /// instead.
+    pub(super) fn prepare(&mut self, txn_id: u64) -> SqlResult<()> {
+        self.check(txn_id)?;
+        if let Some(txn) = self.0.get_mut(&txn_id) {
+            txn.prepared = true;
+        }
+        self.check(txn_id)
+    }
+
+    pub(super) fn is_tracked(&self, txn_id: u64) -> bool {
+        self.0.contains_key(&txn_id)
+    }
+
+    /// Returns the other transactions that are invisible to this one's snapshot.
+    fn concurrent(&self, txn_id: u64) -> Vec<u64> {
+        let Some(txn) = self.0.get(&txn_id) else { return Vec::new() };
+        let unseen = |it: &SsiTxn| it.commit.is_none_or(|commit| !txn.snapshot.sees(commit));
+        let others = self.0.iter().filter(|(other, it)| **other != txn_id && unseen(it));
+        others.map(|(other, _)| *other).collect()
+    }
+
+    fn add_rw_conflict(&mut self, reader: u64, writer: u64) {
+        for (one, other, is_reader) in [(reader, writer, true), (writer, reader, false)] {
+            if let Some(txn) = self.0.get_mut(&one) {
+                let list = if is_reader { &mut txn.out_conflicts } else { &mut txn.in_conflicts };
+                if !list.contains(&other) {
+                    list.push(other);
+                }
+            }
+        }
+    }
+
+    pub(super) fn record_reads(
+        &mut self,
+        txn_id: u64,
+        predicate_locks: Vec<PredicateLock>,
+    ) -> SqlResult<()> {
+        for other in self.concurrent(txn_id) {
+            let writes = self.0.get(&other).map_or(&[][..], |it| &it.writes);
+            if writes.iter().any(|row| predicate_locks.iter().any(|lock| lock.covers(row))) {
+                self.add_rw_conflict(txn_id, other);
+            }
+        }
+        if let Some(txn) = self.0.get_mut(&txn_id) {
+            txn.predicate_locks.extend(predicate_locks);
+        }
+        self.check(txn_id)
+    }
+
+    fn record_writes(&mut self, txn_id: u64, writes: Vec<WrittenRow>) -> SqlResult<()> {
+        for other in self.concurrent(txn_id) {
+            let predicate_locks = self.0.get(&other).map_or(&[][..], |it| &it.predicate_locks);
+            if predicate_locks.iter().any(|lock| writes.iter().any(|row| lock.covers(row))) {
+                self.add_rw_conflict(other, txn_id);
+            }
+        }
+        if let Some(txn) = self.0.get_mut(&txn_id) {
+            txn.writes.extend(writes);
+        }
+        self.check(txn_id)
+    }
+
+    /// Dooms a victim in every dangerous structure, and fails if this transaction is doomed.
+    pub(super) fn check(&mut self, txn_id: u64) -> SqlResult<()> {
+        while let Some(victim) = self.find_victim() {
+            if let Some(txn) = self.0.get_mut(&victim) {
+                txn.doomed = true;
+            }
+        }
+        match self.0.get(&txn_id) {
+            Some(txn) if txn.doomed => {
+                Err(SqlError::new(SERIALIZATION_FAILURE).hint("try it again"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Finds a dangerous structure and returns the transaction to abort, preferring the pivot.
+    fn find_victim(&self) -> Option<u64> {
+        let is_abortable = |it: &SsiTxn| it.commit.is_none() && !it.doomed && !it.prepared;
+        for (txn_id, pivot) in self.0.iter().filter(|(_, it)| !it.doomed) {
+            for out_id in &pivot.out_conflicts {
+                let Some(out_txn) = self.0.get(out_id).filter(|it| !it.doomed) else { continue };
+                // An active transaction may still commit first.
+                let commit = out_txn.commit.unwrap_or(u64::MAX);
+                if pivot.commit.is_some_and(|it| it < commit) {
+                    continue;
+                }
+                for in_id in &pivot.in_conflicts {
+                    let Some(txn) = self.0.get(in_id).filter(|it| !it.doomed) else { continue };
+                    let is_later = txn.commit.is_none_or(|it| it >= commit);
+                    // A read-only transaction is safe unless `out_txn` committed before its
+                    // snapshot.
+                    let is_read_only = txn.commit.is_some() && txn.writes.is_empty();
+                    if !is_later || is_read_only && !txn.snapshot.sees(commit) {
+                        continue;
+                    }
+                    if is_abortable(out_txn) {
+                        // If `out_txn` committed, no abortable transaction would remain.
+                        if pivot.prepared && (txn.prepared || in_id == out_id) {
+                            return Some(*out_id);
+                        }
+                        continue;
+                    }
+                    if is_abortable(pivot) {
+                        return Some(*txn_id);
+                    }
+                    if is_abortable(txn) {
+                        return Some(*in_id);
+                    }
+                }
+            }
+        }
+        None
+    }
+
+    pub(super) fn commit(&mut self, txn_id: u64, commit: u64) {
+        if let Some(txn) = self.0.get_mut(&txn_id) {
+            txn.commit = Some(commit);
+            let _ = self.check(0);
+        }
+        self.collect_garbage();
+    }
+
+    pub(super) fn abort(&mut self, txn_id: u64) {
+        if self.0.get(&txn_id).is_some_and(|it| it.commit.is_none()) {
+            self.0.remove(&txn_id);
+            for txn in self.0.values_mut() {
+                txn.in_conflicts.retain(|it| *it != txn_id);
+                txn.out_conflicts.retain(|it| *it != txn_id);
+            }
+            self.collect_garbage();
+        }
+    }
+
+    /// Drops committed transactions that every active snapshot sees.
+    fn collect_garbage(&mut self) {
+        let open: Vec<Snapshot> = self
+            .0
+            .values()
+            .filter(|it| it.commit.is_none())
+            .map(|it| it.snapshot.clone())
+            .collect();
+        let unseen = |it: &SsiTxn| {
+            it.commit.is_none_or(|commit| !open.iter().all(|snapshot| snapshot.sees(commit)))
+        };
+        // Keep the out-conflicts of retained transactions: they can still complete a dangerous
+        // structure.
+        let concurrent = self.0.values().filter(|it| unseen(it));
+        let out_conflicts: Vec<u64> =
+            concurrent.flat_map(|it| it.out_conflicts.iter().copied()).collect();
+        self.0.retain(|txn_id, it| unseen(it) || out_conflicts.contains(txn_id));
+    }
+}
+
+impl Gateway {
+    pub(super) fn is_serializable(&self) -> bool {
+        self.current_txn.is_some_and(|txn| self.transactions.ssi.is_tracked(txn))
+    }
+
+    /// Records the before and after images of a write. `unknown` means that some images are
+    /// unavailable.
+    pub(super) fn track_ssi_writes(
+        &mut self,
+        table: &str,
+        rows: &[&[Row]],
+        unknown: bool,
+    ) -> SqlResult<()> {
+        let Some(txn) = self.current_txn.filter(|_| self.is_serializable()) else { return Ok(()) };
+        let table: Rc<str> = table.into();
+        let rows = rows.iter().copied().flatten().map(|row| Some(Rc::clone(row)));
+        let rows = rows.chain(unknown.then_some(None));
+        let writes = rows.map(|row| (Rc::clone(&table), row)).collect();
+        self.transactions.ssi.record_writes(txn, writes)
+    }
+}

@@ -1,0 +1,118 @@
+//! Planning of UPDATE and DELETE: builds the query that finds the target rows and their new values.
+
+use super::dml::{Continuation, column_position, filtered};
+use super::job::JobState;
+use super::write::WriteOptions;
+use super::{Gateway, default};
+use crate::bind::Binder;
+use crate::error::{SqlError, SqlResult};
+use crate::parse::statement::{ConflictResolution, Delete, ExplainOptions, Update};
+use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use alloc::format;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// Deduplicates by row ID, because a join with FROM or USING can match a target row several times.
+fn dedup_target_rows(
+    plan: LogicalPlan,
+    row_id_column: ColumnId,
+    is_only_source: bool,
+) -> LogicalPlan {
+    if is_only_source {
+        return plan;
+    }
+    LogicalPlan {
+        columns: plan.columns.clone(),
+        operation: LogicalOp::DistinctOn(plan.into(), vec![row_id_column]),
+    }
+}
+
+impl Gateway {
+    pub(super) fn update(
+        &mut self,
+        update: &Update,
+        explain: Option<ExplainOptions>,
+    ) -> SqlResult<JobState> {
+        let table = self.resolve_table(&update.table)?;
+        if let (Some(from), true) =
+            (update.from.first(), update.conflict != ConflictResolution::Fail)
+        {
+            let message = "UPDATE OR … takes no FROM yet";
+            return Err(SqlError::at(from.first.span, message));
+        }
+        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let (mut plan, scope) =
+            binder.bind_dml_target(&table, update.alias.as_ref(), &update.from)?;
+        let input_columns = plan.columns.clone();
+        let returning = binder.bind_returning(&scope, &input_columns, &update.returning)?;
+        let options =
+            WriteOptions { conflict: update.conflict, returning, ..WriteOptions::default() };
+        if let Some(filter) = &update.filter {
+            plan = filtered(plan, binder.bind_predicate(filter, &scope)?);
+        }
+        let row_id_position = table.columns.len();
+        plan = dedup_target_rows(plan, input_columns[row_id_position], update.from.is_empty());
+        let mut columns = input_columns[..=row_id_position].to_vec();
+        let mut exprs: Vec<PlanExpr> = columns.iter().map(|id| Expr::Column(*id)).collect();
+        let mut positions = Vec::with_capacity(update.assignments.len());
+        for (name, expr) in &update.assignments {
+            let at = column_position(&table, name)?;
+            if positions.contains(&at) {
+                let message = format!("{} is set twice", name.text);
+                return Err(SqlError::at(name.span, message));
+            }
+            positions.push(at);
+            exprs.push(binder.bind_scalar(&default::expand_expr(expr, &table, at), &scope)?);
+            columns.push(binder.columns.len() as u32);
+            binder.columns.push(ColumnInfo {
+                name: name.text.clone(),
+                data_type: None,
+                source: None,
+            });
+        }
+        if options.returning.is_some() {
+            let joined_columns = &input_columns[row_id_position + 1..];
+            exprs.extend(joined_columns.iter().map(|id| Expr::Column(*id)));
+            columns.extend(joined_columns);
+        }
+        let plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
+        let read = self.plan_read(plan, &binder.columns, explain.is_some())?;
+        if let Some(explain) = explain {
+            return Ok(JobState::Done(read.explain_output(explain, None)));
+        }
+        Ok(JobState::Read(read.into(), Continuation::Update(table, positions, options)))
+    }
+
+    pub(super) fn delete(
+        &mut self,
+        delete: &Delete,
+        explain: Option<ExplainOptions>,
+    ) -> SqlResult<JobState> {
+        let table = self.resolve_table(&delete.table)?;
+        let mut binder = Binder::new(&self.catalog, self.settings.dialect);
+        let (mut plan, scope) =
+            binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.from)?;
+        let input_columns = plan.columns.clone();
+        let returning = binder.bind_returning(&scope, &input_columns, &delete.returning)?;
+        let tracks_old_rows =
+            self.is_serializable() || self.catalog.has_foreign_key_links(&table.name);
+        let full_rows = returning.is_some() || tracks_old_rows || table.has_index_tables();
+        let options = WriteOptions { returning, full_rows, ..WriteOptions::default() };
+        if let Some(filter) = &delete.filter {
+            plan = filtered(plan, binder.bind_predicate(filter, &scope)?);
+        }
+        let row_id_position = table.columns.len();
+        plan = dedup_target_rows(plan, input_columns[row_id_position], delete.from.is_empty());
+        if !options.full_rows {
+            let mut columns = table.sharding.key(&input_columns);
+            columns.push(input_columns[row_id_position]);
+            let exprs = columns.iter().map(|id| Expr::Column(*id)).collect();
+            plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
+        }
+        let read = self.plan_read(plan, &binder.columns, explain.is_some())?;
+        if let Some(explain) = explain {
+            return Ok(JobState::Done(read.explain_output(explain, None)));
+        }
+        Ok(JobState::Read(read.into(), Continuation::Delete(table, options)))
+    }
+}

@@ -1,0 +1,40 @@
+//! Resource limits. A statement that exceeds one fails with an error that states the limit.
+
+pub const MAX_SQL_BYTES: usize = 16 << 20;
+
+/// Counts parentheses, calls, subqueries and operators of different precedence.
+pub const MAX_EXPR_DEPTH: u16 = 240;
+
+/// Nesting depth of subqueries and views.
+pub const MAX_QUERY_DEPTH: u16 = 24;
+
+/// References to tables, views and CTEs per statement, after view expansion.
+pub const MAX_TABLE_REFS: usize = 512;
+
+pub const MAX_FROM_ITEMS: usize = 100;
+
+/// Operands of UNION, EXCEPT and INTERSECT per query.
+pub const MAX_SET_OPERANDS: usize = 500;
+
+/// Per table or result.
+pub const MAX_COLUMNS: usize = 2_000;
+
+/// On each side of the decimal point.
+pub const MAX_NUMERIC_DIGITS: usize = 1_000;
+
+/// Rows processed per statement and node.
+pub const DEFAULT_WORK_LIMIT: u64 = 200_000_000;
+
+pub const MAX_RECURSIVE_ITERATIONS: u64 = 100_000;
+
+/// Per statement and node. A long computed string counts in proportion to its size.
+pub const MAX_BUFFERED_VALUES: u64 = 50_000_000;
+
+/// Per table. Each global index adds a round trip to every write.
+pub const MAX_GLOBAL_INDEXES: usize = 20;
+
+/// Per partitioning level.
+pub const MAX_SHARD_KEY_COLUMNS: usize = 8;
+
+/// Row-value comparisons per statement; bounds their expansion in the binder.
+pub const MAX_ROW_COMPARISONS: usize = 2_000;

@@ -1,0 +1,56 @@
+//! Constant folding.
+
+use crate::dialect::Dialect;
+use crate::error::{SqlError, SqlResult};
+use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan, evaluate_constant};
+use crate::plan::{ColumnId, Expr, ExprRewriter, LogicalPlan, PlanExpr};
+use crate::value::{Type, Value};
+use alloc::boxed::Box;
+
+/// Folds a node whose children are already folded. Errors are deferred to execution.
+pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
+    if matches!(expr, Expr::Literal(_) | Expr::Column(_)) || expr.subquery().is_some() {
+        return expr;
+    }
+    let mut is_constant = true;
+    // Fold a chain together with its range check.
+    let chain = if let Expr::Coerce(chain, _) = &expr { chain } else { &expr };
+    chain.for_each_child(&mut |part| is_constant &= part.literal().is_some());
+    if !is_constant {
+        return expr;
+    }
+    match compile_scalar(&expr, &[]).and_then(|compiled| evaluate_constant(&compiled, dialect)) {
+        // Keep the cast: the literal would have a different integer type.
+        Ok(Value::Integer(number))
+            if matches!(expr, Expr::Cast(_, kind) if kind.is_integer() && kind != Type::of_integer_literal(number))
+                && !dialect.is_sqlite() =>
+        {
+            expr
+        }
+        // Keep the expression: a NULL literal is untyped.
+        Ok(Value::Null)
+            if !dialect.is_sqlite()
+                && matches!(expr, Expr::Cast(..) | Expr::Call(..) | Expr::Case(..)) =>
+        {
+            expr
+        }
+        Ok(value) => Expr::Literal(value),
+        Err(_) => expr,
+    }
+}
+
+/// Compiles a subquery-free expression against the row layout `columns`.
+pub fn compile_scalar(expr: &PlanExpr, columns: &[ColumnId]) -> SqlResult<PhysicalExpr> {
+    struct ScalarCompiler<'c>(&'c [ColumnId]);
+    impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ScalarCompiler<'_> {
+        fn column(&mut self, column: &ColumnId) -> SqlResult<PhysicalExpr> {
+            let pos = self.0.iter().position(|it| it == column);
+            let pos = pos.ok_or_else(|| SqlError::new("no other column can be named here"))?;
+            Ok(Expr::Column(ColumnSlot::Local(pos)))
+        }
+        fn query(&mut self, _: &Box<LogicalPlan>) -> SqlResult<SubPlan> {
+            Err(SqlError::new("no query can stand here"))
+        }
+    }
+    expr.rewrite(&mut ScalarCompiler(columns))
+}

@@ -1,0 +1,38 @@
+//! Constant propagation: `a.k = b.k AND b.k = 5` implies `a.k = 5`, which prunes the shards of both
+//! tables.
+
+use crate::operator::Comparison;
+use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
+use crate::value::Value;
+use alloc::vec::Vec;
+
+pub(super) fn propagate_constants(conditions: &mut Vec<PlanExpr>) {
+    let (mut equalities, mut bound) = (Vec::new(), ColumnSet::default());
+    let mut worklist: Vec<(ColumnId, Value)> = Vec::new();
+    for condition in conditions.iter() {
+        let Expr::Compare(Comparison::Equal, operands) = condition else { continue };
+        match &**operands {
+            (Expr::Column(left), Expr::Column(right)) => {
+                equalities.extend([(*left, *right), (*right, *left)]);
+            }
+            // Two exact numbers may be equal to one double, and not to each other.
+            (Expr::Column(id), Expr::Literal(value)) | (Expr::Literal(value), Expr::Column(id))
+                if !matches!(value, Value::Real(_) | Value::Numeric(_)) =>
+            {
+                bound.insert(*id);
+                worklist.push((*id, value.clone()));
+            }
+            _ => {}
+        }
+    }
+    while let Some((id, value)) = worklist.pop() {
+        for (left, right) in &equalities {
+            if *left == id && !bound.contains(*right) {
+                bound.insert(*right);
+                worklist.push((*right, value.clone()));
+                let operands = (Expr::Column(*right), Expr::Literal(value.clone()));
+                conditions.push(Expr::Compare(Comparison::Equal, operands.into()));
+            }
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! Predicate pushdown.
+
+use super::common_conjuncts::extract_common_conjuncts;
+use super::constant_propagation::propagate_constants;
+use crate::error::SqlResult;
+use crate::plan::{
+    Aggregation, ColumnId, ColumnSet, Expr, ExprRewriter, LateralJoin, LogicalOp, LogicalPlan,
+    OuterJoin, PlanExpr, RecursiveCte,
+};
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+/// Pushes the plan's filters, and the extra `conditions`, as close to the scans as possible.
+pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> LogicalPlan {
+    let LogicalPlan { operation, columns } = plan;
+    let (operation, retained) = match operation {
+        LogicalOp::Filter(input, mut predicates) => {
+            predicates.append(&mut conditions);
+            return push_down_filters(*input, predicates);
+        }
+        LogicalOp::InnerJoin(inputs, mut on) => {
+            on.append(&mut conditions);
+            (push_into_inner_join(inputs, on), Vec::new())
+        }
+        LogicalOp::OuterJoin(outer) => push_into_outer_join(*outer, conditions),
+        LogicalOp::Project(input, exprs) => {
+            let pairs = columns.iter().copied().zip(exprs.iter());
+            let (pushed, retained) = substitute_columns(conditions, &pairs.collect::<Vec<_>>());
+            (LogicalOp::Project(push_down_filters(*input, pushed).into(), exprs), retained)
+        }
+        LogicalOp::Aggregate(group) => {
+            let Aggregation { input, keys, calls } = *group;
+            // Only predicates on grouping keys commute with aggregation.
+            let is_key = |condition: &PlanExpr| {
+                let referenced = ColumnSet::from_expr(condition);
+                !keys.is_empty() && !referenced.contains_any(&columns[keys.len()..])
+            };
+            let (of_keys, mut retained): (Vec<_>, Vec<_>) =
+                conditions.into_iter().partition(is_key);
+            let pairs = columns.iter().copied().zip(keys.iter());
+            let (pushed, mut rest) = substitute_columns(of_keys, &pairs.collect::<Vec<_>>());
+            retained.append(&mut rest);
+            (
+                LogicalOp::Aggregate(
+                    Aggregation { input: push_down_filters(input, pushed), keys, calls }.into(),
+                ),
+                retained,
+            )
+        }
+        LogicalOp::Sort(input, keys) => {
+            (LogicalOp::Sort(push_down_filters(*input, conditions).into(), keys), Vec::new())
+        }
+        LogicalOp::Distinct(input) => {
+            (LogicalOp::Distinct(push_down_filters(*input, conditions).into()), Vec::new())
+        }
+        LogicalOp::Limit(input, skip, count) => (
+            LogicalOp::Limit(push_down_filters(*input, Vec::new()).into(), skip, count),
+            conditions,
+        ),
+        LogicalOp::DistinctOn(input, keys) => {
+            (LogicalOp::DistinctOn(push_down_filters(*input, Vec::new()).into(), keys), conditions)
+        }
+        LogicalOp::Lateral(lateral) => push_into_lateral(*lateral, conditions),
+        // Filtering the input would change the window frames.
+        LogicalOp::Window(input, calls) => {
+            (LogicalOp::Window(push_down_filters(*input, Vec::new()).into(), calls), conditions)
+        }
+        LogicalOp::Set(operator, inputs) => {
+            let is_pushable = |it: &PlanExpr| !has_subquery(it);
+            let (pushed, retained): (Vec<_>, Vec<_>) =
+                conditions.into_iter().partition(is_pushable);
+            let inputs = inputs.into_iter().map(|input| {
+                let predicates: Vec<PlanExpr> =
+                    input.columns.iter().map(|id| Expr::Column(*id)).collect();
+                let pairs = columns.iter().copied().zip(predicates.iter());
+                let (pushed, _) = substitute_columns(pushed.clone(), &pairs.collect::<Vec<_>>());
+                push_down_filters(input, pushed)
+            });
+            (LogicalOp::Set(operator, inputs.collect()), retained)
+        }
+        // Filtering one iteration would also drop the rows derived from it.
+        LogicalOp::Recursive(recursive) => {
+            let (base, next) = (recursive.base, recursive.next);
+            let (base, next) =
+                (push_down_filters(base, Vec::new()), push_down_filters(next, Vec::new()));
+            (LogicalOp::Recursive(RecursiveCte { base, next, ..*recursive }.into()), conditions)
+        }
+        operation @ (LogicalOp::Scan(_)
+        | LogicalOp::Values(_)
+        | LogicalOp::Series(..)
+        | LogicalOp::WorkTable(_)) => (operation, conditions),
+    };
+    let plan = LogicalPlan { operation, columns };
+    if retained.is_empty() {
+        return plan;
+    }
+    LogicalPlan {
+        columns: plan.columns.clone(),
+        operation: LogicalOp::Filter(plan.into(), retained),
+    }
+}
+
+pub fn has_subquery(expr: &PlanExpr) -> bool {
+    let mut found = expr.subquery().is_some();
+    expr.for_each_child(&mut |part| found = found || has_subquery(part));
+    found
+}
+
+fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
+    let mut found =
+        expr.subquery().is_some_and(|it| ColumnSet::from_plan(it).contains_any(&source.columns));
+    expr.for_each_child(&mut |part| found = found || is_correlated_with(part, source));
+    found
+}
+
+fn push_into_inner_join(inputs: Vec<LogicalPlan>, mut on: Vec<PlanExpr>) -> LogicalOp {
+    extract_common_conjuncts(&mut on);
+    propagate_constants(&mut on);
+    let mut pushed: Vec<Vec<PlanExpr>> = inputs.iter().map(|_| Vec::new()).collect();
+    let mut join_filters = Vec::new();
+    for condition in on {
+        let referenced = ColumnSet::from_expr(&condition);
+        let mut referenced_inputs =
+            (0..inputs.len()).filter(|pos| referenced.contains_any(&inputs[*pos].columns));
+        match (referenced_inputs.next(), referenced_inputs.next()) {
+            // Correlated subqueries run after the join has reduced the rows.
+            (Some(pos), None)
+                if inputs.len() == 1 || !is_correlated_with(&condition, &inputs[pos]) =>
+            {
+                pushed[pos].push(condition);
+            }
+            _ => join_filters.push(condition),
+        }
+    }
+    let inputs =
+        inputs.into_iter().zip(pushed).map(|(input, pushed)| push_down_filters(input, pushed));
+    LogicalOp::InnerJoin(inputs.collect(), join_filters)
+}
+
+fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> (LogicalOp, Vec<PlanExpr>) {
+    let OuterJoin { left, right, full, mut on } = outer;
+    let references_only = |condition: &PlanExpr, side: &LogicalPlan, other: &LogicalPlan| {
+        let referenced = ColumnSet::from_expr(condition);
+        referenced.contains_any(&side.columns)
+            && !referenced.contains_any(&other.columns)
+            && !has_subquery(condition)
+    };
+    // A null-rejecting predicate reduces a left join to an inner join.
+    let is_null_rejecting =
+        |it: &PlanExpr| rejects_nulls(it, &ColumnSet::from_columns(&right.columns));
+    if !full && conditions.iter().any(is_null_rejecting) {
+        on.extend(conditions);
+        return (push_into_inner_join(alloc::vec![left, right], on), Vec::new());
+    }
+    let (mut to_left, mut to_right, mut retained, mut join_filters) =
+        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
+    for condition in conditions {
+        let target = if !full && references_only(&condition, &left, &right) {
+            &mut to_left
+        } else {
+            &mut retained
+        };
+        target.push(condition);
+    }
+    for condition in on {
+        let target = if !full && references_only(&condition, &right, &left) {
+            &mut to_right
+        } else {
+            &mut join_filters
+        };
+        target.push(condition);
+    }
+    let (left, right) = (push_down_filters(left, to_left), push_down_filters(right, to_right));
+    (LogicalOp::OuterJoin(OuterJoin { left, right, full, on: join_filters }.into()), retained)
+}
+
+/// The right side sees the left row, so it can evaluate predicates on both.
+fn push_into_lateral(
+    lateral: LateralJoin,
+    conditions: Vec<PlanExpr>,
+) -> (LogicalOp, Vec<PlanExpr>) {
+    let LateralJoin { left, right, outer } = lateral;
+    let (mut to_left, mut to_right, mut retained) = (Vec::new(), Vec::new(), Vec::new());
+    for condition in conditions {
+        let is_left_only = !ColumnSet::from_expr(&condition).contains_any(&right.columns);
+        let target = match has_subquery(&condition) {
+            true => &mut retained,
+            false if is_left_only => &mut to_left,
+            false if outer => &mut retained,
+            false => &mut to_right,
+        };
+        target.push(condition);
+    }
+    let (left, right) = (push_down_filters(left, to_left), push_down_filters(right, to_right));
+    (LogicalOp::Lateral(LateralJoin { left, right, outer }.into()), retained)
+}
+
+/// Whether `condition` cannot be true when all `columns` are NULL.
+fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
+    fn is_null(expr: &PlanExpr, columns: &ColumnSet) -> bool {
+        match expr {
+            Expr::Column(id) => columns.contains(*id),
+            Expr::Negate(it) | Expr::Cast(it, _) | Expr::Coerce(it, _) => is_null(it, columns),
+            Expr::Chain(first, rest) => {
+                is_null(first, columns) || rest.iter().any(|(_, it)| is_null(it, columns))
+            }
+            _ => false,
+        }
+    }
+    match condition {
+        Expr::Compare(_, operands) => {
+            is_null(&operands.0, columns) || is_null(&operands.1, columns)
+        }
+        Expr::Between(all, false) => is_null(&all.0, columns),
+        Expr::In(it, list, _) => !list.is_empty() && is_null(it, columns),
+        Expr::IsNull(it, true) => is_null(it, columns),
+        Expr::Like(all, _) => is_null(&all.0, columns),
+        Expr::And(parts) => parts.iter().any(|it| rejects_nulls(it, columns)),
+        Expr::Or(parts) => parts.iter().all(|it| rejects_nulls(it, columns)),
+        _ => false,
+    }
+}
+
+struct ColumnSubstitution<'p>(&'p [(ColumnId, &'p PlanExpr)]);
+
+impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>>
+    for ColumnSubstitution<'_>
+{
+    fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
+        let definitions = self.0.iter().find(|(id, _)| id == column);
+        Ok(definitions.map_or(Expr::Column(*column), |(_, expr)| (*expr).clone()))
+    }
+
+    fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<Box<LogicalPlan>> {
+        Ok(query.clone())
+    }
+}
+
+fn node_count(expr: &PlanExpr) -> usize {
+    let mut all = 1;
+    expr.for_each_child(&mut |part| all += node_count(part));
+    all
+}
+
+/// Inlines column definitions. Returns the pushable and the retained predicates.
+fn substitute_columns(
+    conditions: Vec<PlanExpr>,
+    pairs: &[(ColumnId, &PlanExpr)],
+) -> (Vec<PlanExpr>, Vec<PlanExpr>) {
+    let (mut pushed, mut retained) = (Vec::new(), Vec::new());
+    for condition in conditions {
+        let referenced = ColumnSet::from_expr(&condition);
+        let mut definitions = pairs.iter().filter(|(id, _)| referenced.contains(*id));
+        let changes = definitions.clone().any(|(id, expr)| **expr != Expr::Column(*id));
+        // Never duplicate a subquery.
+        let is_expensive = definitions.any(|(_, expr)| has_subquery(expr));
+        if !changes {
+            pushed.push(condition);
+        } else if is_expensive || has_subquery(&condition) {
+            retained.push(condition);
+        } else {
+            match condition.rewrite(&mut ColumnSubstitution(pairs)) {
+                // Nested projections could grow the predicate exponentially.
+                Ok(rewritten) if node_count(&rewritten) <= node_count(&condition) + 256 => {
+                    pushed.push(rewritten)
+                }
+                _ => retained.push(condition),
+            }
+        }
+    }
+    (pushed, retained)
+}

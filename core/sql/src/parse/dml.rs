@@ -1,0 +1,199 @@
+//! INSERT, UPDATE and DELETE.
+
+use super::Parser;
+use super::ast::{Ident, SelectItem};
+use super::statement::{
+    Assignment, ConflictResolution, ConflictTarget, Delete, Insert, OnConflictClause, Statement,
+    Update,
+};
+use crate::error::{SqlError, SqlResult};
+use alloc::boxed::Box;
+use alloc::format;
+use alloc::vec::Vec;
+
+impl Parser<'_> {
+    /// INSERT or REPLACE.
+    pub(super) fn parse_insert(&mut self) -> SqlResult<Statement> {
+        let mut conflict = ConflictResolution::Fail;
+        if self.eat_keyword("replace") {
+            conflict = ConflictResolution::Replace;
+        } else {
+            self.expect_keyword("insert")?;
+            if self.dialect.is_sqlite() && self.eat_keyword("or") {
+                conflict = self.parse_conflict_resolution()?;
+            }
+        }
+        self.expect_keyword("into")?;
+        let table = self.parse_table_name()?;
+        let alias =
+            if self.eat_keyword("as") { Some(self.parse_ident("the table here")?) } else { None };
+        let columns = if self.at_symbol("(") && !self.at_query() {
+            self.parse_ident_list("a column")?
+        } else {
+            Vec::new()
+        };
+        let rows = if self.eat_keywords(&["default", "values"]) {
+            None
+        } else {
+            Some(self.parse_query()?)
+        };
+        let mut on_conflict = None;
+        if self.at_keyword("on") && self.nth_at_keyword(1, "conflict") {
+            on_conflict = self.parse_on_conflict()?;
+            if on_conflict.is_none() {
+                conflict = ConflictResolution::Ignore;
+            }
+        }
+        let returning = self.parse_returning()?;
+        Ok(Statement::Insert(Insert {
+            csv: None,
+            with: Vec::new(),
+            table,
+            alias,
+            columns,
+            rows,
+            conflict,
+            on_conflict,
+            returning,
+        }))
+    }
+
+    /// Parses the keyword after SQLite's INSERT OR and UPDATE OR.
+    fn parse_conflict_resolution(&mut self) -> SqlResult<ConflictResolution> {
+        Ok(if self.eat_keyword("replace") {
+            ConflictResolution::Replace
+        } else if self.eat_keyword("ignore") {
+            ConflictResolution::Ignore
+        } else if self.eat_keyword("abort")
+            || self.eat_keyword("fail")
+            || self.eat_keyword("rollback")
+        {
+            ConflictResolution::Fail
+        } else {
+            return Err(self.unexpected("REPLACE, IGNORE or ABORT"));
+        })
+    }
+
+    /// Returns `None` for DO NOTHING without a conflict target.
+    fn parse_on_conflict(&mut self) -> SqlResult<Option<Box<OnConflictClause>>> {
+        let start = self.peek().span;
+        self.pos += 2;
+        let target = if self.at_symbol("(") {
+            Some(ConflictTarget::Columns(self.parse_ident_list("a column")?))
+        } else if self.eat_keywords(&["on", "constraint"]) {
+            Some(ConflictTarget::Constraint(self.parse_ident("a constraint")?))
+        } else {
+            None
+        };
+        let is_partial =
+            matches!(target, Some(ConflictTarget::Columns(_))) && self.eat_keyword("where");
+        let index_predicate = if is_partial { Some(self.parse_expr()?) } else { None };
+        self.expect_keyword("do")?;
+        if self.eat_keyword("nothing") {
+            let span = start.through(self.prev_span());
+            return Ok(target.map(|target| {
+                OnConflictClause { span, target, index_predicate, do_update: None }.into()
+            }));
+        }
+        if !self.eat_keyword("update") {
+            return Err(self.unexpected("NOTHING or UPDATE"));
+        }
+        let Some(target) = target else {
+            let message = "ON CONFLICT DO UPDATE needs columns in which rows meet";
+            return Err(SqlError::at(start.through(self.prev_span()), message)
+                .hint("write them in parentheses: ON CONFLICT (id) DO UPDATE"));
+        };
+        self.expect_keyword("set")?;
+        let assignments = self.parse_assignments()?;
+        let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
+        let span = start.through(self.prev_span());
+        Ok(Some(
+            OnConflictClause {
+                span,
+                target,
+                index_predicate,
+                do_update: Some((assignments, filter)),
+            }
+            .into(),
+        ))
+    }
+
+    /// Parses a list of `a = 1` or `(a, b) = (1, 2)`.
+    fn parse_assignments(&mut self) -> SqlResult<Vec<Assignment>> {
+        let parts = self.parse_comma_separated(|parser| {
+            if !parser.at_symbol("(") {
+                let column = parser.parse_ident("a column")?;
+                parser.expect_symbol("=")?;
+                return Ok([(column, parser.parse_expr_or_default()?)].into());
+            }
+            let columns = parser.parse_ident_list("a column")?;
+            parser.expect_symbol("=")?;
+            parser.eat_keyword("row");
+            let start = parser.peek().span;
+            if parser.at_query() {
+                return Err(SqlError::at(start, "a query gives one value here, not several yet"));
+            }
+            parser.expect_symbol("(")?;
+            let values = parser.parse_comma_separated(Self::parse_expr_or_default)?;
+            parser.expect_symbol(")")?;
+            if columns.len() != values.len() {
+                let message =
+                    format!("{} values are given for {} columns", values.len(), columns.len());
+                return Err(SqlError::at(start.through(parser.prev_span()), message));
+            }
+            Ok(columns.into_iter().zip(values).collect::<Vec<_>>())
+        })?;
+        Ok(parts.into_iter().flatten().collect())
+    }
+
+    fn parse_returning(&mut self) -> SqlResult<Vec<SelectItem>> {
+        if self.eat_keyword("returning") {
+            self.parse_comma_separated(Self::parse_select_item)
+        } else {
+            Ok(Vec::new())
+        }
+    }
+
+    fn parse_target_alias(&mut self) -> SqlResult<Option<Ident>> {
+        if self.eat_keyword("as") {
+            return self.parse_ident("the table here").map(Some);
+        }
+        Ok(if self.at_keyword("set") { None } else { self.eat_ident() })
+    }
+
+    pub(super) fn parse_update(&mut self) -> SqlResult<Statement> {
+        self.expect_keyword("update")?;
+        let mut conflict = ConflictResolution::Fail;
+        if self.dialect.is_sqlite() && self.eat_keyword("or") {
+            conflict = self.parse_conflict_resolution()?;
+        }
+        let table = self.parse_table_name()?;
+        let alias = self.parse_target_alias()?;
+        self.expect_keyword("set")?;
+        let assignments = self.parse_assignments()?;
+        let from = if self.eat_keyword("from") { self.parse_from_list()? } else { Vec::new() };
+        let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
+        let returning = self.parse_returning()?;
+        Ok(Statement::Update(Update {
+            with: Vec::new(),
+            table,
+            alias,
+            assignments,
+            from,
+            filter,
+            conflict,
+            returning,
+        }))
+    }
+
+    pub(super) fn parse_delete(&mut self) -> SqlResult<Statement> {
+        self.expect_keyword("delete")?;
+        self.expect_keyword("from")?;
+        let table = self.parse_table_name()?;
+        let alias = self.parse_target_alias()?;
+        let from = if self.eat_keyword("using") { self.parse_from_list()? } else { Vec::new() };
+        let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
+        let returning = self.parse_returning()?;
+        Ok(Statement::Delete(Delete { with: Vec::new(), table, alias, from, filter, returning }))
+    }
+}

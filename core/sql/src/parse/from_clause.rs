@@ -1,0 +1,156 @@
+//! The FROM clause.
+
+use super::Parser;
+use super::ast::{Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins};
+use super::lexer::TokenKind;
+use crate::error::{SqlError, SqlResult};
+use crate::limits;
+use alloc::format;
+use alloc::vec::Vec;
+
+impl Parser<'_> {
+    pub(super) fn parse_from_list(&mut self) -> SqlResult<Vec<TableWithJoins>> {
+        let sources = self.parse_comma_separated(Self::parse_table_with_joins)?;
+        let count: usize = sources.iter().map(|it| 1 + it.joins.len()).sum();
+        if count > limits::MAX_FROM_ITEMS {
+            let message = format!("FROM has {count} sources, more than {}", limits::MAX_FROM_ITEMS);
+            return Err(SqlError::at(sources[0].first.span, message));
+        }
+        Ok(sources)
+    }
+
+    fn parse_table_with_joins(&mut self) -> SqlResult<TableWithJoins> {
+        self.enter_nested()?;
+        let first = self.parse_table_ref()?;
+        let mut joins = Vec::new();
+        while let Some((kind, natural, is_cross)) = self.parse_join_type()? {
+            let source = self.parse_table_ref()?;
+            let on = if natural {
+                JoinConstraint::Natural
+            } else if !is_cross && self.eat_keyword("on") {
+                JoinConstraint::On(self.parse_expr()?)
+            } else if !is_cross && self.eat_keyword("using") {
+                JoinConstraint::Using(self.parse_ident_list("a column")?)
+            } else if is_cross || self.dialect.is_sqlite() && kind == JoinKind::Inner {
+                JoinConstraint::Cross
+            } else {
+                return Err(self.unexpected("ON or USING"));
+            };
+            joins.push(Join { kind, source, on });
+            if joins.len() > limits::MAX_FROM_ITEMS {
+                let message = format!("FROM has more than {} sources", limits::MAX_FROM_ITEMS);
+                return Err(SqlError::at(self.peek().span, message));
+            }
+        }
+        self.depth -= 1;
+        Ok(TableWithJoins { first, joins })
+    }
+
+    /// Returns `(kind, is_natural, is_cross)` if a join follows.
+    fn parse_join_type(&mut self) -> SqlResult<Option<(JoinKind, bool, bool)>> {
+        if self.eat_keyword("cross") {
+            self.expect_keyword("join")?;
+            return Ok(Some((JoinKind::Inner, false, true)));
+        }
+        let natural = self.eat_keyword("natural");
+        let kind = if self.eat_keyword("left") {
+            JoinKind::Left
+        } else if self.eat_keyword("right") {
+            JoinKind::Right
+        } else if self.eat_keyword("full") {
+            JoinKind::Full
+        } else {
+            let has_inner = self.eat_keyword("inner");
+            if !has_inner && !natural && !self.at_keyword("join") {
+                return Ok(None);
+            }
+            self.expect_keyword("join")?;
+            return Ok(Some((JoinKind::Inner, natural, false)));
+        };
+        self.eat_keyword("outer");
+        self.expect_keyword("join")?;
+        Ok(Some((kind, natural, false)))
+    }
+
+    fn parse_table_ref(&mut self) -> SqlResult<TableRef> {
+        let span = self.peek().span;
+        let lateral = !self.dialect.is_sqlite() && self.eat_keyword("lateral");
+        if lateral
+            && !self.at_symbol("(")
+            && !matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
+        {
+            return Err(self.unexpected("a query in parentheses"));
+        }
+        let kind = if self.at_symbol("(") {
+            let is_query = self.at_derived_table();
+            self.pos += 1;
+            if is_query {
+                let (query, _) = self.parse_subquery()?;
+                self.expect_symbol(")")?;
+                TableRefKind::Subquery(query)
+            } else {
+                let inner = self.parse_table_with_joins()?;
+                self.expect_symbol(")")?;
+                TableRefKind::NestedJoin(inner.into())
+            }
+        } else {
+            let name = self.parse_table_name()?;
+            if self.eat_symbol("(") {
+                let arguments = if self.at_symbol(")") {
+                    Vec::new()
+                } else {
+                    self.parse_comma_separated(Self::parse_expr)?
+                };
+                self.expect_symbol(")")?;
+                TableRefKind::Function(name, arguments)
+            } else {
+                TableRefKind::Named(name)
+            }
+        };
+        let alias = if self.eat_keyword("as") {
+            Some(self.parse_ident("the source")?)
+        } else if self.at_keyword("indexed") || self.at_keyword("not") || self.at_window_clause() {
+            None
+        } else {
+            self.eat_ident()
+        };
+        let is_renamed = alias.is_some() && self.at_symbol("(");
+        let columns = if is_renamed { self.parse_ident_list("a column")? } else { Vec::new() };
+        // SQLite's index hints are ignored.
+        if self.dialect.is_sqlite()
+            && !self.eat_keywords(&["not", "indexed"])
+            && self.eat_keyword("indexed")
+        {
+            self.expect_keyword("by")?;
+            self.parse_ident("an index")?;
+        }
+        Ok(TableRef { kind, alias, columns, lateral, span: span.through(self.prev_span()) })
+    }
+
+    /// Distinguishes a parenthesized query from a parenthesized join that starts with a subquery.
+    fn at_derived_table(&self) -> bool {
+        if !self.at_query() {
+            return false;
+        }
+        if !matches!(self.peek_nth(1).kind, TokenKind::Symbol("(")) {
+            return true;
+        }
+        // Decide by the token after the inner parentheses.
+        let (mut depth, mut offset) = (0_usize, 1);
+        loop {
+            match self.peek_nth(offset).kind {
+                TokenKind::Symbol("(") => depth += 1,
+                TokenKind::Symbol(")") => depth -= 1,
+                TokenKind::Eof => return true,
+                _ => {}
+            }
+            offset += 1;
+            if depth == 0 {
+                break;
+            }
+        }
+        let keywords = ["union", "except", "intersect", "order", "limit", "offset"];
+        matches!(self.peek_nth(offset).kind, TokenKind::Symbol(")"))
+            || keywords.iter().any(|it| self.nth_at_keyword(offset, it))
+    }
+}

@@ -1,0 +1,53 @@
+//! Rewrites SQL so that it can be embedded in a double-quoted string.
+
+use super::lexer::{TokenKind, tokenize};
+use crate::dialect::Dialect;
+use alloc::format;
+use alloc::string::String;
+
+/// Replaces double quotes with backticks around identifiers and with `\x22` in strings. Input that
+/// does not tokenize is returned unchanged.
+#[must_use]
+pub fn without_double_quotes(text: &str) -> String {
+    let Ok(tokens) = tokenize(text, Dialect::Postgres) else { return text.into() };
+    let mut rewritten = String::with_capacity(text.len());
+    let mut pos = 0;
+    for token in tokens {
+        let (from, to) = (token.span.start as usize, token.span.end as usize);
+        // Only whitespace and comments separate tokens.
+        rewritten += &text[pos..from].replace('"', "");
+        let lexeme = &text[from..to];
+        rewritten += &match &token.kind {
+            TokenKind::QuotedIdent(name) if lexeme.contains('"') => {
+                format!("`{}`", name.replace('`', "``"))
+            }
+            TokenKind::StringLiteral(value) if lexeme.contains('"') => {
+                let value = value.replace('\\', "\\\\").replace('\'', "''");
+                format!("e'{}'", value.replace('"', "\\x22"))
+            }
+            _ => lexeme.into(),
+        };
+        pos = to;
+    }
+    rewritten + &text[pos..].replace('"', "")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::without_double_quotes;
+    use crate::Cluster;
+
+    #[test]
+    fn requoting_preserves_results() {
+        let text = "create table \"a `b\" (\"Id\" int, t text); -- \"so\"\n\
+            insert into \"a `b\" values (1, 'say \"it''s\" \\'); select \"Id\", t, $$\"$$ from \"a `b\"";
+        let rewritten = without_double_quotes(text);
+        assert!(!rewritten.contains('"'), "{rewritten}");
+        let rows = |text: &str| {
+            let mut cluster = Cluster::new(crate::Settings::default());
+            let replies = cluster.run(text).unwrap_or_else(|it| panic!("{}", it.render(text)));
+            replies.last().map(|it| it.rows.clone())
+        };
+        assert_eq!(rows(text), rows(&rewritten));
+    }
+}

@@ -1,0 +1,71 @@
+//! Partial index predicates, and the implication test that lets a query use such an index.
+
+use super::dialect::Dialect;
+use super::error::SqlResult;
+use super::executor::{Executor, PhysicalExpr, ResourceMeter};
+use super::limits;
+use super::optimizer::compile_scalar;
+use super::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
+use super::value::Value;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct IndexPredicate {
+    pub condition: PhysicalExpr,
+    /// Positions of the referenced columns.
+    pub columns: Vec<usize>,
+    dialect: Dialect,
+}
+
+impl IndexPredicate {
+    /// Compiles `condition`; `ids` lists the table's columns in order.
+    pub fn new(condition: &PlanExpr, ids: &[ColumnId], dialect: Dialect) -> SqlResult<Self> {
+        let referenced = ColumnSet::from_expr(condition);
+        let columns = (0..ids.len()).filter(|i| referenced.contains(ids[*i])).collect();
+        Ok(Self { condition: compile_scalar(condition, ids)?, columns, dialect })
+    }
+
+    pub fn matches_row(&self, row: &[Value]) -> SqlResult<bool> {
+        let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
+        let ctx = Executor {
+            dialect: self.dialect,
+            store: None,
+            stage_outputs: &[],
+            outer: None,
+            meter: &meter,
+        };
+        Ok(ctx.evaluate_predicate(&self.condition, row)? == Some(true))
+    }
+
+    /// Whether the index provably contains every row that satisfies `premise`.
+    #[must_use]
+    pub fn is_implied_by(&self, premise: &PhysicalExpr) -> bool {
+        implies(premise, &self.condition)
+    }
+}
+
+/// Sound but incomplete, after SQLite: terms must match syntactically, and a comparison implies
+/// that its operands are not NULL.
+fn implies(premise: &PhysicalExpr, conclusion: &PhysicalExpr) -> bool {
+    match (premise, conclusion) {
+        _ if is_identical(premise, conclusion) => true,
+        (_, Expr::And(terms)) => terms.iter().all(|it| implies(premise, it)),
+        (Expr::And(terms), _) => terms.iter().any(|it| implies(it, conclusion)),
+        (_, Expr::Or(terms)) => terms.iter().any(|it| implies(premise, it)),
+        (Expr::Compare(_, operands), Expr::IsNull(it, true)) => {
+            is_identical(&operands.0, it) || is_identical(&operands.1, it)
+        }
+        _ => false,
+    }
+}
+
+/// Stricter than `==`: 2 equals 2.0, but `n / 2` differs from `n / 2.0`.
+fn is_identical(left: &PhysicalExpr, right: &PhysicalExpr) -> bool {
+    fn literals(expr: &PhysicalExpr) -> String {
+        let mut text = expr.literal().map_or_else(String::new, |it| it.to_text(Dialect::Sqlite));
+        expr.for_each_child(&mut |child| text += &literals(child));
+        text + ","
+    }
+    left == right && literals(left) == literals(right)
+}

@@ -1,0 +1,136 @@
+//! Folds ALTER TABLE statements into table drafts.
+
+use super::draft::{TableDistribution, TableDraft};
+use super::reader::{TokenReader, split_commas};
+use super::{IGNORED_REASON, SchemaImporter};
+use alloc::format;
+use alloc::string::String;
+
+impl SchemaImporter {
+    pub(super) fn alter(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        if reader.eat(&["database"]) {
+            self.read_regions(reader);
+            return;
+        }
+        if !reader.eat(&["table"]) {
+            // Ignore ALTER INDEX, ALTER SEQUENCE and similar statements.
+            return;
+        }
+        reader.eat(&["if", "exists"]);
+        reader.eat(&["only"]);
+        let Some(path) = reader.qualified_name() else { return };
+        if reader.eat(&["attach", "partition"]) {
+            if let Some(partition) = reader.qualified_name().and_then(|it| self.find_draft_mut(&it))
+            {
+                partition.is_partition = true;
+            }
+            self.attach_partition(&path, reader, line);
+            return;
+        }
+        let Some(index) = self.draft_index(&path) else {
+            // Dumps also use ALTER TABLE … OWNER for views and sequences.
+            if !reader.at(&["owner"]) {
+                self.warn(line, &path.name, "ALTER TABLE for a table that is not there");
+            }
+            return;
+        };
+        let mut draft = core::mem::take(&mut self.drafts[index]);
+        if reader.at(&["partition", "by"])
+            || reader.at(&["shard", "by"])
+            || reader.eat(&["set", "locality"])
+        {
+            self.read_table_options(&mut draft, reader);
+        } else if !draft.is_partition {
+            for action in split_commas(reader.tokens) {
+                self.alter_action(&mut draft, TokenReader::new(action), line);
+            }
+        }
+        self.drafts[index] = draft;
+    }
+
+    fn alter_action(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>, line: u32) {
+        let start = reader;
+        if reader.eat(&["add"]) {
+            reader.eat(&["column"]);
+            reader.eat(&["if", "not", "exists"]);
+            // MySQL adds several columns in parentheses.
+            match reader.bracketed() {
+                Some(elements) => {
+                    split_commas(elements)
+                        .into_iter()
+                        .for_each(|it| self.read_table_element(draft, TokenReader::new(it)));
+                }
+                None => self.read_table_element(draft, reader),
+            }
+        } else if reader.eat(&["modify"]) || reader.eat(&["change"]) {
+            reader.eat(&["column"]);
+            let old = reader.peek().map(|it| it.text.clone());
+            if start.at(&["change"]) {
+                reader.next();
+            }
+            let position = draft.columns.iter().position(|it| Some(&it.name) == old.as_ref());
+            self.read_column(draft, reader);
+            if let (Some(position), Some(new)) = (position, draft.columns.pop()) {
+                draft.columns[position] = new;
+            }
+        } else if reader.eat(&["alter"]) {
+            reader.eat(&["column"]);
+            let name = reader.name().unwrap_or_default();
+            let Some(column) = draft.columns.iter_mut().find(|it| it.name == name) else {
+                self.warn(line, &format!("{}.{name}", draft.name), "there is no such column");
+                return;
+            };
+            if reader.eat(&["set", "default"]) {
+                column.default = Some(reader.tokens.into());
+            } else if reader.eat(&["drop", "default"]) {
+                column.default = None;
+            } else if reader.eat(&["set", "not", "null"]) {
+                column.not_null = true;
+            } else if reader.eat(&["drop", "not", "null"]) {
+                column.not_null = false;
+            } else if reader.eat(&["add"]) && self.eat_identity(&mut reader) {
+                column.is_identity = true;
+            } else if reader.eat(&["type"]) || reader.eat(&["set", "data", "type"]) {
+                self.warn(line, &format!("{}.{name}", draft.name), "it keeps the type that it had");
+            }
+        } else if !start.at(&["owner"]) && !start.at(&["auto_increment"]) {
+            let keywords = start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
+            let keywords: alloc::vec::Vec<String> = keywords.collect();
+            let changes_columns = start.at(&["drop"]) || start.at(&["rename"]);
+            let reason = if changes_columns {
+                "a pasted table stays as it was defined"
+            } else {
+                IGNORED_REASON
+            };
+            self.warn(line, &format!("{}: {}", draft.name, keywords.join(" ")), reason);
+        }
+    }
+
+    /// Reads CockroachDB's PRIMARY REGION, REGIONS and ADD REGION.
+    pub(super) fn read_regions(&mut self, mut reader: TokenReader<'_>) {
+        while let Some(token) = reader.next() {
+            let is_primary = token.text == "primary";
+            if !is_primary && token.text != "region" && token.text != "regions" {
+                continue;
+            }
+            reader.eat_any(&["region", "regions"]);
+            reader.eat(&["="]);
+            while let Some(region) = reader.peek().filter(|it| it.text != "regions") {
+                reader.next();
+                if !self.regions.contains(&region.text) {
+                    let position = if is_primary { 0 } else { self.regions.len() };
+                    self.regions.insert(position, region.text.clone());
+                }
+                if !reader.eat(&[","]) {
+                    break;
+                }
+            }
+        }
+    }
+
+    /// Sets the distribution from Citus or a VSchema, overriding PARTITION BY.
+    pub(super) fn distribution(&mut self, index: usize, distribution: TableDistribution) {
+        self.drafts[index].distribution = distribution;
+        self.drafts[index].partitions.clear();
+    }
+}

@@ -1,0 +1,92 @@
+//! Table definitions accumulated while reading a dump.
+
+use super::lexer::Token;
+use super::reader::QualifiedName;
+use super::types::MappedType;
+use crate::shard::VendorHash;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct TableDraft {
+    pub(super) path: QualifiedName,
+    /// The imported name, disambiguated across schemas.
+    pub(super) name: String,
+    pub(super) line: u32,
+    pub(super) columns: Vec<ColumnDraft>,
+    pub(super) keys: Vec<UniqueKeyDraft>,
+    /// CHECK expressions with their line numbers.
+    pub(super) checks: Vec<(Vec<Token>, u32)>,
+    pub(super) foreign_keys: Vec<ForeignKeyDraft>,
+    pub(super) indexes: Vec<IndexDraft>,
+    pub(super) distribution: TableDistribution,
+    pub(super) partitions: Vec<PartitionBound>,
+    /// Partitions are not emitted as tables.
+    pub(super) is_partition: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct ColumnDraft {
+    pub(super) name: String,
+    pub(super) data_type: MappedType,
+    pub(super) not_null: bool,
+    pub(super) default: Option<Vec<Token>>,
+    pub(super) is_identity: bool,
+    pub(super) line: u32,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct UniqueKeyDraft {
+    pub(super) columns: Vec<String>,
+    pub(super) primary: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct ForeignKeyDraft {
+    pub(super) columns: Vec<String>,
+    pub(super) table: QualifiedName,
+    pub(super) referenced_columns: Vec<String>,
+    /// SQL for ON DELETE and ON UPDATE.
+    pub(super) actions: String,
+    pub(super) line: u32,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct IndexDraft {
+    pub(super) name: String,
+    pub(super) unique: bool,
+    /// SQL for GLOBAL or GLOBAL ASYNC, with a leading space; empty for a local index.
+    pub(super) scope: &'static str,
+    /// INCLUDE columns.
+    pub(super) included: Vec<String>,
+    /// The partial index predicate; empty for a full index.
+    pub(super) filter: Vec<Token>,
+    pub(super) columns: Vec<String>,
+    pub(super) line: u32,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) enum TableDistribution {
+    #[default]
+    Unspecified,
+    Hash(String),
+    /// Uses the hash function of another database.
+    VendorHash(String, VendorHash),
+    /// The bounds are in `TableDraft::partitions`.
+    Range(String),
+    /// The lists are in `TableDraft::partitions`.
+    List(String),
+    /// Replicated to every shard.
+    Reference,
+    /// The text after SHARD BY.
+    Native(String),
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum PartitionBound {
+    /// Lower and upper bound; `None` is unbounded.
+    Range(Option<Vec<Token>>, Option<Vec<Token>>),
+    List(Vec<Vec<Token>>),
+    Hash,
+    Default,
+}

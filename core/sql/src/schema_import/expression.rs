@@ -1,0 +1,180 @@
+//! Token-level translation of foreign expressions and queries: drops schema qualifiers and maps
+//! types and operators.
+
+use super::SchemaImporter;
+use super::lexer::{Token, TokenKind};
+use super::reader::TokenReader;
+use crate::dialect::Dialect;
+use crate::parse::ast::{ExprKind, QueryTerm, SelectItem};
+use crate::parse::parse;
+use crate::parse::statement::Statement;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+const BUILTIN_SCHEMAS: [&str; 3] = ["public", "pg_catalog", "information_schema"];
+
+/// Keywords that, unlike function names, keep a space before a parenthesis.
+const SPACED_KEYWORDS: [&str; 26] = [
+    "and", "as", "between", "by", "check", "else", "exists", "from", "having", "ilike", "in", "is",
+    "join", "like", "not", "on", "or", "over", "select", "then", "union", "using", "values",
+    "when", "where", "all",
+];
+
+const MAX_UNWRAP_DEPTH: usize = 20;
+
+/// Formats an identifier, quoting it if necessary.
+pub(super) fn identifier(identifier: &str) -> String {
+    let is_column = |statement: &Statement| {
+        let Statement::Query(query) = statement else { return false };
+        let QueryTerm::Select(select) = &query.first else { return false };
+        let [SelectItem::Expr(expr, None)] = &*select.items else { return false };
+        matches!(&expr.kind, ExprKind::Column(None, column) if column.text == identifier)
+    };
+    let is_simple = identifier.bytes().all(|it| it == b'_' || it.is_ascii_alphanumeric());
+    let parsed = if is_simple {
+        parse(&format!("select {identifier}"), Dialect::Postgres)
+    } else {
+        Ok(Vec::new())
+    };
+    match parsed {
+        Ok(statements) if statements.first().is_some_and(|it| is_column(&it.0)) => {
+            identifier.into()
+        }
+        _ => format!("\"{}\"", identifier.replace('"', "\"\"")),
+    }
+}
+
+pub(super) fn identifier_list(all: &[String]) -> String {
+    let all: Vec<String> = all.iter().map(|it| identifier(it)).collect();
+    all.join(", ")
+}
+
+pub(super) fn strip_parens(tokens: &[Token]) -> &[Token] {
+    let mut stripped = tokens;
+    for _ in 0..MAX_UNWRAP_DEPTH {
+        let mut reader = TokenReader::new(stripped);
+        match reader.bracketed() {
+            Some(inner) if reader.peek().is_none() && !inner.is_empty() => stripped = inner,
+            _ => break,
+        }
+    }
+    stripped
+}
+
+/// The elements of an ARRAY constructor, which `pg_dump` wraps in parentheses and casts.
+fn array_elements(tokens: &[Token]) -> Option<&[Token]> {
+    let mut reader = TokenReader::new(tokens);
+    for _ in 0..MAX_UNWRAP_DEPTH {
+        if reader.eat(&["array"]) {
+            // Skip nested arrays to bound recursion.
+            return reader.bracketed().filter(|it| !it.iter().any(|it| it.text == "array"));
+        }
+        reader = TokenReader::new(reader.bracketed()?);
+    }
+    None
+}
+
+impl SchemaImporter {
+    pub(super) fn translate(&self, tokens: &[Token]) -> String {
+        let mut sql = String::new();
+        let mut reader = TokenReader::new(tokens);
+        while let Some(token) = reader.peek() {
+            let next = self.translate_token(&mut reader, token);
+            let is_call = next.starts_with('(') && {
+                let word = sql.rsplit([' ', '(']).next().unwrap_or_default();
+                let is_name = |it: char| it == '_' || it == '"' || it.is_ascii_alphanumeric();
+                word.ends_with(is_name) && !SPACED_KEYWORDS.contains(&word)
+            };
+            let omit_space = [",", ")", ".", "::", "["].iter().any(|it| next.starts_with(it))
+                || sql.ends_with(['(', '.', '['])
+                || sql.ends_with("::");
+            if !sql.is_empty() && !next.is_empty() && !omit_space && !is_call {
+                sql.push(' ');
+            }
+            sql += &next;
+        }
+        sql
+    }
+
+    fn translate_token(&self, reader: &mut TokenReader<'_>, token: &Token) -> String {
+        let array = |reader: &mut TokenReader<'_>| {
+            reader.next();
+            reader.next();
+            reader.bracketed().and_then(array_elements).map(|it| self.translate(it))
+        };
+        let before = *reader;
+        if reader.at(&["=", "any"]) || reader.at(&["<>", "all"]) {
+            let word = if reader.at(&["="]) { "in" } else { "not in" };
+            if let Some(items) = array(reader) {
+                return format!("{word} ({items})");
+            }
+            *reader = before;
+        }
+        reader.next();
+        match token.kind {
+            TokenKind::StringLiteral => format!("'{}'", token.text.replace('\'', "''")),
+            TokenKind::Number => token.text.clone(),
+            TokenKind::Symbol => match token.text.as_str() {
+                "~~" => "like".into(),
+                "!~~" => "not like".into(),
+                "~~*" => "ilike".into(),
+                "!~~*" => "not ilike".into(),
+                "::" => {
+                    // CockroachDB's type annotation is `:::`.
+                    reader.eat(&[":"]);
+                    self.read_type(reader).map_or_else(String::new, |it| format!("::{}", it.name))
+                }
+                symbol => symbol.into(),
+            },
+            // Drop MySQL character set introducers such as `_utf8mb4`.
+            TokenKind::Word
+                if token.text.starts_with('_')
+                    && reader.peek().is_some_and(|it| it.kind == TokenKind::StringLiteral) =>
+            {
+                String::new()
+            }
+            TokenKind::Word | TokenKind::QuotedIdent => {
+                let (mut path, mut rest) = (before, before);
+                let qualified = path.qualified_name();
+                rest.next();
+                if let Some(qualified) = qualified.filter(|it| it.schema.is_some()) {
+                    let is_known_schema = |it: &str| {
+                        BUILTIN_SCHEMAS.contains(&it)
+                            || self
+                                .drafts
+                                .iter()
+                                .any(|table| table.path.schema.as_deref() == Some(it))
+                    };
+                    if qualified.schema.as_deref().is_some_and(is_known_schema) {
+                        *reader = path;
+                        let draft = self.draft_index(&qualified).map(|i| &self.drafts[i].name);
+                        return identifier(draft.unwrap_or(&qualified.name));
+                    }
+                }
+                if token.kind == TokenKind::QuotedIdent {
+                    identifier(&token.text)
+                } else {
+                    token.text.clone()
+                }
+            }
+        }
+    }
+
+    pub(super) fn translate_list(&self, tokens: &[Vec<Token>]) -> String {
+        let all: Vec<String> = tokens.iter().map(|it| self.translate(it)).collect();
+        all.join(", ")
+    }
+
+    /// Translates a default or partition bound, dropping a redundant cast on a string literal.
+    pub(super) fn translate_default(&self, tokens: &[Token]) -> String {
+        let tokens = strip_parens(tokens);
+        match tokens {
+            [text, cast, ..] if text.kind == TokenKind::StringLiteral && cast.text == "::" => {
+                self.translate(&tokens[..1])
+            }
+            [_] => self.translate(tokens),
+            _ => format!("({})", self.translate(tokens)),
+        }
+    }
+}

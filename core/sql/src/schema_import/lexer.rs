@@ -1,0 +1,241 @@
+//! A tolerant lexer for dumps in any dialect. Unknown characters become symbols.
+
+use alloc::borrow::ToOwned;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TokenKind {
+    /// An unquoted identifier or keyword, in lower case.
+    Word,
+    QuotedIdent,
+    StringLiteral,
+    Number,
+    Symbol,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Token {
+    pub(super) kind: TokenKind,
+    /// Without quotes.
+    pub(super) text: String,
+    /// 1-based.
+    pub(super) line: u32,
+}
+
+/// Each symbol precedes its prefixes, so the first match is the longest.
+const SYMBOLS: [&str; 18] = [
+    "!~~*", "!~~", "!~*", "~~*", "->>", "#>>", "<=>", "!~", "~~", "~*", "->", "=>", "::", "||",
+    "<>", "!=", "<=", ">=",
+];
+
+struct Lexer<'t> {
+    text: &'t str,
+    pos: usize,
+    line: u32,
+    tokens: Vec<Token>,
+    /// Whether strings use backslash escapes, as in MySQL.
+    escapes: bool,
+    /// The statement terminator, set by MySQL's DELIMITER.
+    delimiter: &'t str,
+}
+
+/// Normalizes every statement terminator to `;`.
+pub(super) fn tokenize(text: &str) -> Vec<Token> {
+    let escapes = text.contains('`');
+    let mut lexer = Lexer { text, pos: 0, line: 1, tokens: Vec::new(), escapes, delimiter: ";" };
+    while lexer.pos < text.len() {
+        lexer.next_token();
+    }
+    lexer.tokens
+}
+
+impl<'t> Lexer<'t> {
+    fn rest(&self) -> &'t str {
+        &self.text[self.pos..]
+    }
+
+    fn skip(&mut self, length: usize) {
+        let passed = &self.rest()[..length];
+        self.line += passed.bytes().filter(|it| *it == b'\n').count() as u32;
+        self.pos += length;
+    }
+
+    /// Bytes up to and including `terminator`, or to the end of input.
+    fn length_through(&self, terminator: &str) -> usize {
+        let rest = self.rest();
+        rest.find(terminator).map_or(rest.len(), |pos| pos + terminator.len())
+    }
+
+    fn push(&mut self, kind: TokenKind, text: impl Into<String>) {
+        self.tokens.push(Token { kind, text: text.into(), line: self.line });
+    }
+
+    fn at_statement_start(&self) -> bool {
+        self.tokens.last().is_none_or(|it| it.kind == TokenKind::Symbol && it.text == ";")
+    }
+
+    fn next_token(&mut self) {
+        let rest = self.rest();
+        let Some(first) = rest.chars().next() else { return };
+        let starts_line = self.text[..self.pos].ends_with('\n') || self.pos == 0;
+        let length = match first {
+            _ if first.is_whitespace() || first == '\u{feff}' => first.len_utf8(),
+            '-' if rest.starts_with("--") => self.length_through("\n"),
+            // psql meta-commands and MySQL comments.
+            '\\' | '#' if starts_line => self.length_through("\n"),
+            '/' if rest.starts_with("/*!") => {
+                // The body of a MySQL version comment is read as SQL.
+                let digits = rest[3..].bytes().take_while(u8::is_ascii_digit).count();
+                3 + digits
+            }
+            '/' if rest.starts_with("/*") => self.length_through("*/"),
+            '*' if rest.starts_with("*/") => 2,
+            _ if rest.starts_with(self.delimiter) => {
+                let length = self.delimiter.len();
+                self.push(TokenKind::Symbol, ";");
+                return self.finish_statement(length);
+            }
+            // Inside a routine body, under a custom delimiter.
+            ';' => 1,
+            '\'' => return self.scan_quoted('\'', TokenKind::StringLiteral, self.escapes),
+            'e' | 'E' if rest[1..].starts_with('\'') => {
+                self.pos += 1;
+                return self.scan_quoted('\'', TokenKind::StringLiteral, true);
+            }
+            '"' | '`' => return self.scan_quoted(first, TokenKind::QuotedIdent, false),
+            '$' if self.scan_dollar_quoted() => return,
+            '0'..='9' => {
+                let is_part = |it: char| it.is_ascii_alphanumeric() || it == '.';
+                let length = rest.find(|it| !is_part(it)).unwrap_or(rest.len());
+                self.push(TokenKind::Number, &rest[..length]);
+                length
+            }
+            _ if first == '_' || first == '@' || first.is_alphabetic() => {
+                let is_part = |it: char| it.is_alphanumeric() || matches!(it, '_' | '$' | '@');
+                let length = rest.find(|it| !is_part(it)).unwrap_or(rest.len());
+                let word = rest[..length].to_lowercase();
+                if word == "delimiter" && self.at_statement_start() {
+                    let line = rest.lines().next().unwrap_or_default();
+                    self.delimiter = line[length..].trim();
+                    if self.delimiter.is_empty() {
+                        self.delimiter = ";";
+                    }
+                    line.len()
+                } else {
+                    self.push(TokenKind::Word, word);
+                    length
+                }
+            }
+            _ => {
+                let symbol = SYMBOLS.into_iter().find(|symbol| rest.starts_with(symbol));
+                let symbol = symbol.unwrap_or(&rest[..first.len_utf8()]);
+                self.push(TokenKind::Symbol, symbol);
+                symbol.len()
+            }
+        };
+        self.skip(length);
+    }
+
+    /// Skips the delimiter and any data that follows COPY FROM stdin.
+    fn finish_statement(&mut self, length: usize) {
+        self.skip(length);
+        let before = self.tokens.iter().rev().skip(1).map(|it| it.text.as_str());
+        if before.take(2).eq(["stdin", "from"]) {
+            self.skip(self.length_through("\n\\."));
+        }
+    }
+
+    fn scan_quoted(&mut self, end: char, kind: TokenKind, escapes: bool) {
+        let mut content = String::new();
+        let mut chars = self.rest().char_indices().skip(1).peekable();
+        let mut length = self.rest().len();
+        while let Some((pos, ch)) = chars.next() {
+            if ch == end {
+                if chars.next_if(|(_, next)| *next == end).is_none() {
+                    length = pos + 1;
+                    break;
+                }
+                content.push(end);
+            } else if ch == '\\' && escapes {
+                content.extend(chars.next().map(|(_, next)| match next {
+                    'n' => '\n',
+                    't' => '\t',
+                    'r' => '\r',
+                    other => other,
+                }));
+            } else {
+                content.push(ch);
+            }
+        }
+        self.push(kind, content);
+        self.skip(length);
+    }
+
+    /// Scans `$$…$$` or `$tag$…$tag$`; returns false if neither starts here.
+    fn scan_dollar_quoted(&mut self) -> bool {
+        let rest = self.rest();
+        let Some(end) = rest[1..].find('$') else { return false };
+        let tag = &rest[..end + 2];
+        if !tag[1..=end].chars().all(|it| it == '_' || it.is_alphanumeric()) {
+            return false;
+        }
+        let Some(length) = rest[tag.len()..].find(tag) else { return false };
+        self.push(TokenKind::StringLiteral, rest[tag.len()..tag.len() + length].to_owned());
+        self.skip(2 * tag.len() + length);
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::tokenize;
+    use alloc::vec::Vec;
+
+    fn lexemes(text: &str) -> Vec<alloc::string::String> {
+        tokenize(text).into_iter().map(|it| it.text).collect()
+    }
+
+    #[test]
+    fn tokenizes_postgres_and_mysql_syntax() {
+        assert_eq!(lexemes("-- a\nSET x='it''s';"), ["set", "x", "=", "it's", ";"]);
+        assert_eq!(lexemes("/*!40101 SET `a``b` = 'x\\'y' */;"), ["set", "a`b", "=", "x'y", ";"]);
+        assert_eq!(lexemes("a $f$ b; c $f$; $1"), ["a", " b; c ", ";", "$", "1"]);
+        assert_eq!(lexemes("DELIMITER ;;\na; b;;\nDELIMITER ;\nc;"), ["a", "b", ";", "c", ";"]);
+        assert_eq!(
+            lexemes("COPY t FROM stdin;\n1\tx'\n\\.\nc"),
+            ["copy", "t", "from", "stdin", ";", "c"]
+        );
+        assert_eq!(lexemes("\\restrict x\na !~~ 'b"), ["a", "!~~", "b"]);
+        let lines: Vec<u32> = tokenize("a\n'b\n'\nc").iter().map(|it| it.line).collect();
+        assert_eq!(lines, [1, 2, 4]);
+    }
+
+    #[test]
+    fn malformed_input_does_not_panic() {
+        let parts = [
+            "'",
+            "\"",
+            "`",
+            "$",
+            "$$",
+            "/*",
+            "*/",
+            "/*!",
+            "é",
+            "\\",
+            "\n",
+            ";",
+            "e'",
+            "1",
+            "delimiter ",
+        ];
+        for first in parts {
+            for second in parts {
+                for third in parts {
+                    tokenize(&alloc::format!("{first}{second}{third}"));
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,356 @@
+//! Translates foreign schemas into CREATE TABLE with SHARD BY. Reads `pg_dump` and `mysqldump`
+//! output, partitions, Citus calls, CockroachDB localities and Vitess VSchemas.
+//!
+//! A dump describes a table across many statements, so all input is collected into `TableDraft`s
+//! before `emit` generates SQL and validates it on a scratch cluster. Import never fails:
+//! unsupported input is skipped with a warning.
+
+mod alter;
+mod draft;
+mod emit;
+mod expression;
+mod lexer;
+mod partitioning;
+mod reader;
+mod table;
+#[cfg(test)]
+mod tests;
+mod types;
+mod vschema;
+
+use super::dialect::Dialect;
+use super::parse::parse;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use draft::TableDraft;
+use lexer::{Token, TokenKind};
+use reader::{QualifiedName, TokenReader};
+use types::MappedType;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImportedSchema {
+    pub sql: String,
+    /// Number of tables created.
+    pub tables: usize,
+    /// The largest partition count of any table: the shards needed to give each partition its own.
+    pub max_partitions: usize,
+    pub warnings: Vec<ImportWarning>,
+}
+
+/// Reports input that was skipped or approximated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ImportWarning {
+    /// 1-based.
+    pub line: u32,
+    pub object: String,
+    pub reason: String,
+    /// Number of further warnings with the same reason.
+    pub repeats: u32,
+}
+
+impl ImportWarning {
+    #[must_use]
+    pub fn render(&self) -> String {
+        let Self { line, object, reason, repeats } = self;
+        match repeats {
+            0 => format!("line {line}: {object}: {reason}"),
+            _ => format!("line {line}: {object}: {reason} ({repeats} more)"),
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+struct SchemaImporter {
+    drafts: Vec<TableDraft>,
+    /// From CREATE TYPE and CREATE DOMAIN.
+    user_types: BTreeMap<String, MappedType>,
+    /// Statements to run after the tables exist: view name (empty for others), line, tokens.
+    deferred: Vec<(QualifiedName, u32, Vec<Token>)>,
+    /// CockroachDB's regions, the primary one first.
+    regions: Vec<String>,
+    warnings: Vec<ImportWarning>,
+}
+
+const IGNORED_REASON: &str = "owners, rights, comments and settings have no meaning here";
+
+/// First keywords of dump statements that do not affect the schema.
+const IGNORED_KEYWORDS: [&str; 12] = [
+    "set", "select", "comment", "grant", "revoke", "lock", "unlock", "use", "drop", "security",
+    "analyze", "\\",
+];
+
+/// Whether the statement runs as written, once the tables exist.
+fn is_passthrough(statement: &[Token]) -> bool {
+    let word = |i: usize| statement.get(i).map_or("", |it| it.text.as_str());
+    match word(0) {
+        "select" => !statement.iter().any(|it| it.text == "pg_catalog"),
+        "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
+            .contains(&word(1)),
+        // A dump drops what it is about to create.
+        "drop" => word(2) != "if",
+        "copy" => statement.iter().any(|it| it.text == "csv"),
+        "truncate" => true,
+        "prepare" => word(1) == "transaction",
+        word => super::parse::STATEMENT_KEYWORDS.contains(&word),
+    }
+}
+
+/// Guesses whether `text` is a foreign schema that must be imported before it can run.
+#[must_use]
+pub fn needs_import(text: &str) -> bool {
+    let tokens = lexer::tokenize(text);
+    let mut is_foreign = false;
+    let (mut has_tables, mut alters) = (false, false);
+    for_each_statement(&tokens, |statement| {
+        let reader = TokenReader::new(statement);
+        let creates = reader.at(&["create", "table"]);
+        has_tables |= creates;
+        alters |= reader.at(&["alter", "table"]);
+        let is_call = reader.at(&["select"])
+            && statement.iter().any(|it| {
+                matches!(
+                    it.text.as_str(),
+                    "create_distributed_table" | "create_reference_table" | "pg_catalog"
+                )
+            });
+        let foreign_prefixes = [
+            &["comment", "on"][..],
+            &["lock", "tables"],
+            &["create", "type"],
+            &["create", "schema"],
+            &["create", "sequence"],
+            &["create", "domain"],
+            &["create", "extension"],
+            &["{"],
+        ];
+        let has_foreign_options = creates && {
+            let mut tail = reader;
+            tail.take_until(&["partition", "locality", "engine", "as"]);
+            tail.peek().is_some_and(|it| it.text != "as")
+        };
+        is_foreign |=
+            is_call || has_foreign_options || foreign_prefixes.iter().any(|words| reader.at(words));
+    });
+    if is_foreign || !has_tables {
+        return is_foreign;
+    }
+    let Some(span) = parse(text, Dialect::Postgres).err().and_then(|it| it.span) else {
+        return false;
+    };
+    // A parse error in DDL suggests a dump. Anywhere else it is the user's syntax error.
+    let before = lexer::tokenize(text.get(..span.end as usize).unwrap_or_default());
+    for_each_statement(&before, |statement| {
+        let reader = TokenReader::new(statement);
+        is_foreign = alters && (reader.at(&["alter"]) || reader.at(&["create"]));
+    });
+    // The only foreign feature may be a type or key syntax.
+    let lexeme = text.get(span.start as usize..span.end as usize);
+    is_foreign || lexeme.is_some_and(|word| table::is_foreign_keyword(&word.to_lowercase()))
+}
+
+#[must_use]
+pub fn import_schema(text: &str) -> ImportedSchema {
+    let tokens = lexer::tokenize(text);
+    let mut schema = SchemaImporter::default();
+    for_each_statement(&tokens, |statement| schema.read_statement(statement));
+    schema.emit()
+}
+
+/// Returns the table name and a reader positioned at the action.
+fn split_alter_table(statement: &[Token]) -> Option<(String, TokenReader<'_>)> {
+    let mut reader = TokenReader::new(statement);
+    reader.eat(&["alter", "table"]).then_some(())?;
+    reader.eat(&["only"]);
+    Some((reader.qualified_name()?.name, reader))
+}
+
+/// Splits at semicolons. A JSON object (a VSchema) is a statement without one.
+fn for_each_statement<'t>(tokens: &'t [Token], mut visit: impl FnMut(&'t [Token])) {
+    let mut reader = TokenReader::new(tokens);
+    while reader.peek().is_some() {
+        let from = reader.tokens;
+        if reader.at(&["{"]) {
+            reader.bracketed();
+            visit(&from[..from.len() - reader.tokens.len()]);
+            continue;
+        }
+        let length = from.iter().position(|it| it.kind == TokenKind::Symbol && it.text == ";");
+        let length = length.unwrap_or(from.len());
+        if length > 0 {
+            visit(&from[..length]);
+        }
+        reader.tokens = from.get(length + 1..).unwrap_or_default();
+    }
+}
+
+impl SchemaImporter {
+    /// Records a warning, merging those with the same reason.
+    fn warn(&mut self, line: u32, object: &str, reason: &str) {
+        if let Some(existing) = self.warnings.iter_mut().find(|it| it.reason == reason) {
+            existing.repeats += 1;
+            return;
+        }
+        self.warnings.push(ImportWarning {
+            line,
+            object: object.into(),
+            reason: reason.into(),
+            repeats: 0,
+        });
+    }
+
+    fn read_statement(&mut self, statement: &[Token]) {
+        let mut reader = TokenReader::new(statement);
+        let line = statement.first().map_or(1, |it| it.line);
+        if reader.at(&["{"]) {
+            self.read_vschema(statement);
+        } else if self.must_keep_order(statement) {
+            self.deferred.push((QualifiedName::default(), line, statement.into()));
+        } else if reader.eat(&["create"]) {
+            self.create(reader, line);
+        } else if reader.eat(&["alter"]) {
+            self.alter(reader, line);
+        } else if reader.at(&["select"]) && self.read_citus_call(reader, line) {
+        } else if reader.at(&["drop"])
+            && is_passthrough(statement)
+            && !self.drop_target_exists(reader)
+        {
+            // Deferring this DROP would remove the newly created table.
+            self.warn(line, "DROP", "nothing is there yet");
+        } else if is_passthrough(statement) {
+            self.deferred.push((QualifiedName::default(), line, statement.into()));
+        } else if reader.at(&["copy"]) {
+            self.warn(line, "COPY", "rows are not taken over, only tables");
+        } else {
+            let word = reader.peek().map_or("", |it| it.text.as_str());
+            let reason = if IGNORED_KEYWORDS.contains(&word) {
+                IGNORED_REASON
+            } else {
+                "this is not known here"
+            };
+            self.warn(line, &word.to_uppercase(), reason);
+        }
+    }
+
+    fn drop_target_exists(&self, mut reader: TokenReader<'_>) -> bool {
+        reader.next();
+        reader.next();
+        let Some(path) = reader.qualified_name() else { return true };
+        let creates = |tokens: &[Token]| {
+            TokenReader::new(tokens).at(&["create"]) && tokens.iter().any(|it| it.text == path.name)
+        };
+        self.draft_index(&path).is_some()
+            || self.drafts.iter().flat_map(|it| &it.indexes).any(|it| it.name == path.name)
+            || self.deferred.iter().any(|it| creates(&it.2))
+    }
+
+    /// Whether DDL must keep its position instead of being folded into CREATE TABLE. True for
+    /// CREATE TABLE AS, for CREATE INDEX and native ALTER TABLE after a query or DML, and for every
+    /// later ALTER TABLE of that table.
+    fn must_keep_order(&self, statement: &[Token]) -> bool {
+        let mut reader = TokenReader::new(statement);
+        // Among deferred statements, only views have a name.
+        let has_begun = || self.deferred.iter().any(|it| it.0.name.is_empty());
+        let is_late = if reader.eat(&["create", "table"]) {
+            reader.eat(&["if", "not", "exists"]);
+            reader.qualified_name().is_some() && reader.at(&["as"])
+        } else if let Some((table, action)) = split_alter_table(statement) {
+            if self
+                .deferred
+                .iter()
+                .any(|it| split_alter_table(&it.2).is_some_and(|it| it.0 == table))
+            {
+                return true;
+            }
+            let native_actions = [["add", "column"], ["drop", "column"], ["shard", "by"]];
+            native_actions.iter().any(|it| action.at(it)) && has_begun()
+        } else {
+            (reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]))
+                && has_begun()
+        };
+        is_late && parse(&self.translate(statement), Dialect::Postgres).is_ok()
+    }
+
+    fn create(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        let mut prefix = String::from("CREATE");
+        // Modifiers such as OR REPLACE, UNIQUE and ALGORITHM=UNDEFINED precede the object type.
+        let mut is_unique = false;
+        while let Some(token) = reader.next() {
+            let keyword = token.text.as_str();
+            match keyword {
+                "table" => {
+                    self.create_table(reader, line);
+                    return;
+                }
+                "index" => {
+                    self.create_index(reader, is_unique, line);
+                    return;
+                }
+                "view" => {
+                    if prefix.contains("MATERIALIZED") {
+                        let reason = "a materialized view is a view here, always up to date";
+                        let name =
+                            reader.clone().qualified_name().map_or_else(String::new, |it| it.name);
+                        self.warn(line, &name, reason);
+                    }
+                    self.create_view(reader, line);
+                    return;
+                }
+                "type" | "domain" => {
+                    self.create_type(&mut reader, keyword == "domain", line);
+                    return;
+                }
+                "database" => {
+                    self.read_regions(reader);
+                    return;
+                }
+                // Sequences are inferred from column defaults.
+                "sequence" | "schema" => return,
+                "function" | "procedure" | "trigger" | "extension" | "rule" | "policy"
+                | "event" | "aggregate" | "statistics" | "publication" | "role" | "user"
+                | "cast" | "operator" | "collation" => {
+                    reader.eat(&["if", "not", "exists"]);
+                    let name = reader.qualified_name().map_or_else(String::new, |it| it.name);
+                    let reason = format!("there is no CREATE {}", keyword.to_uppercase());
+                    self.warn(line, &name, &reason);
+                    return;
+                }
+                _ => {
+                    is_unique |= keyword == "unique";
+                    prefix = format!("{prefix} {}", keyword.to_uppercase());
+                }
+            }
+        }
+        self.warn(line, &prefix, "this is not known here");
+    }
+
+    fn create_view(&mut self, reader: TokenReader<'_>, line: u32) {
+        let word = |text: &str| Token { kind: TokenKind::Word, text: text.into(), line };
+        let mut tokens = alloc::vec![word("create"), word("view")];
+        let mut rest = reader;
+        let Some(path) = rest.qualified_name() else { return };
+        // Strip a trailing WITH NO DATA or WITH CHECK OPTION.
+        while rest.skip_to(&["with"]) && !rest.at(&["with", "no"]) && !rest.at(&["with", "check"]) {
+            rest.next();
+        }
+        tokens.extend_from_slice(&reader.tokens[..reader.tokens.len() - rest.tokens.len()]);
+        // `mysqldump` first defines each view as a placeholder view or table.
+        self.drafts.retain(|it| it.path != path);
+        self.deferred.retain(|it| it.0 != path);
+        self.deferred.push((path, line, tokens));
+    }
+
+    fn find_draft_mut(&mut self, path: &QualifiedName) -> Option<&mut TableDraft> {
+        let i = self.draft_index(path)?;
+        self.drafts.get_mut(i)
+    }
+
+    fn draft_index(&self, path: &QualifiedName) -> Option<usize> {
+        let has_name = |it: &TableDraft| it.path.name == path.name;
+        let exact = self.drafts.iter().position(|it| {
+            has_name(it) && (path.schema.is_none() || it.path.schema == path.schema)
+        });
+        exact.or_else(|| self.drafts.iter().position(has_name))
+    }
+}

@@ -1,0 +1,279 @@
+//! Derives sharding from PARTITION BY (PostgreSQL, MySQL, CockroachDB), CockroachDB's LOCALITY and
+//! Citus calls.
+
+use super::SchemaImporter;
+use super::draft::{ColumnDraft, PartitionBound, TableDistribution, TableDraft};
+use super::lexer::{Token, TokenKind};
+use super::reader::{QualifiedName, TokenReader, split_commas};
+use super::types::MappedType;
+use crate::shard::VendorHash;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// Returns `None` if unbounded.
+fn range_bound(tokens: &[Token]) -> Option<Vec<Token>> {
+    let is_unbounded = |it: &Token| {
+        it.kind == TokenKind::Word
+            && matches!(it.text.as_str(), "minvalue" | "maxvalue" | "unbounded")
+    };
+    // Only the first column of a composite bound is used.
+    split_commas(tokens).first().filter(|it| !it.iter().any(is_unbounded)).map(|it| (*it).into())
+}
+
+impl SchemaImporter {
+    /// Reads the clauses after the column list of CREATE TABLE.
+    pub(super) fn read_table_options(
+        &mut self,
+        draft: &mut TableDraft,
+        mut reader: TokenReader<'_>,
+    ) {
+        while reader.skip_to(&["partition", "inherits", "locality", "regional", "global", "shard"])
+        {
+            let line = reader.peek().map_or(draft.line, |it| it.line);
+            if reader.eat(&["partition", "by"]) {
+                self.partition_by(draft, &mut reader, line);
+            } else if reader.eat(&["shard", "by"]) {
+                draft.distribution = TableDistribution::Native(self.translate(reader.tokens));
+                draft.partitions.clear();
+                return;
+            } else if reader.eat(&["inherits"]) {
+                let parents = reader.bracketed().map(split_commas).unwrap_or_default();
+                for parent in parents {
+                    let parent = TokenReader::new(parent)
+                        .qualified_name()
+                        .and_then(|it| self.find_draft_mut(&it).cloned());
+                    let columns = parent.into_iter().flat_map(|it| it.columns);
+                    draft.columns.splice(0..0, columns);
+                }
+                self.warn(
+                    line,
+                    &draft.name,
+                    "no table inherits: it has the columns, but its rows are its own",
+                );
+            } else if reader.eat(&["global"]) {
+                draft.distribution = TableDistribution::Reference;
+            } else if reader.eat(&["regional", "by", "row"]) {
+                let column = if reader.eat(&["as"]) { reader.name() } else { None };
+                self.partition_by_region(draft, column);
+            } else if reader.eat(&["regional"]) {
+                self.warn(
+                    line,
+                    &draft.name,
+                    "no table lies in one region: its rows are on all shards",
+                );
+                return;
+            } else {
+                reader.next();
+            }
+        }
+    }
+
+    /// REGIONAL BY ROW: one list partition per region.
+    fn partition_by_region(&mut self, draft: &mut TableDraft, column: Option<String>) {
+        let name = column.unwrap_or_else(|| "crdb_region".into());
+        if !draft.columns.iter().any(|it| it.name == name) {
+            // CockroachDB adds the region column implicitly.
+            let text = |text: &String| Token {
+                kind: TokenKind::StringLiteral,
+                text: text.clone(),
+                line: draft.line,
+            };
+            draft.columns.push(ColumnDraft {
+                name: name.clone(),
+                data_type: MappedType { name: "text".into(), ..MappedType::default() },
+                not_null: true,
+                default: self.regions.first().map(|it| vec![text(it)]),
+                line: draft.line,
+                ..ColumnDraft::default()
+            });
+        }
+        draft.partitions = self
+            .regions
+            .iter()
+            .map(|it| {
+                let text =
+                    Token { kind: TokenKind::StringLiteral, text: it.clone(), line: draft.line };
+                PartitionBound::List(vec![vec![text]])
+            })
+            .collect();
+        // If the regions are unknown, hashing still colocates each region's rows.
+        let is_known = !self.regions.is_empty();
+        draft.distribution =
+            if is_known { TableDistribution::List(name) } else { TableDistribution::Hash(name) };
+    }
+
+    fn partition_by(&mut self, draft: &mut TableDraft, reader: &mut TokenReader<'_>, line: u32) {
+        reader.eat(&["linear"]);
+        let Some(method) = reader.eat_any(&["hash", "key", "range", "list"]) else { return };
+        reader.eat(&["columns"]);
+        let key_exprs = reader.bracketed().map(split_commas).unwrap_or_default();
+        let column = match key_exprs.first() {
+            Some([one]) if matches!(one.kind, TokenKind::Word | TokenKind::QuotedIdent) => {
+                one.text.clone()
+            }
+            // MySQL's `KEY ()` means the primary key.
+            None => match draft.keys.iter().find(|it| it.primary) {
+                Some(key) if !key.columns.is_empty() => key.columns[0].clone(),
+                _ => return,
+            },
+            Some(_) => {
+                let reason = "rows are spread by a column, not by what is worked out from it";
+                self.warn(line, &draft.name, reason);
+                return;
+            }
+        };
+        if key_exprs.len() > 1 {
+            self.warn(line, &draft.name, "of the columns of its key only the first one is taken");
+        }
+        draft.distribution = match method {
+            "range" => TableDistribution::Range(column),
+            "list" => TableDistribution::List(column),
+            _ => TableDistribution::Hash(column),
+        };
+        if reader.eat(&["partitions"]) {
+            let count = reader.next().and_then(|it| it.text.parse().ok()).unwrap_or(0_usize);
+            draft.partitions = vec![PartitionBound::Hash; count.min(crate::limits::MAX_COLUMNS)];
+        }
+        if reader.at(&["subpartition"]) {
+            self.warn(line, &draft.name, "pieces are not cut again: SUBPARTITION is left out");
+            reader.skip_to(&["("]);
+        }
+        let mut lower = None;
+        for partition in reader.bracketed().map(split_commas).unwrap_or_default() {
+            let mut partition = TokenReader::new(partition);
+            partition.eat(&["partition"]);
+            partition.name();
+            if !partition.eat(&["values"]) {
+                draft.partitions.push(PartitionBound::Hash);
+            } else if partition.eat(&["less", "than"]) {
+                let upper = partition.bracketed().and_then(range_bound);
+                draft.partitions.push(PartitionBound::Range(lower, upper.clone()));
+                lower = upper;
+            } else {
+                self.read_partition_bound(draft, partition);
+            }
+        }
+    }
+
+    /// Reads FOR VALUES or DEFAULT and adds the partition to `parent`.
+    pub(super) fn attach_partition(
+        &mut self,
+        parent: &QualifiedName,
+        mut reader: TokenReader<'_>,
+        line: u32,
+    ) {
+        if reader.at(&["partition"]) || reader.skip_to(&["for", "default"]) {
+            reader.eat(&["for", "values"]);
+        }
+        let Some(index) = self.draft_index(parent) else {
+            self.warn(line, &parent.name, "a piece of a table that is not there");
+            return;
+        };
+        let mut draft = core::mem::take(&mut self.drafts[index]);
+        self.read_partition_bound(&mut draft, reader);
+        if draft.is_partition {
+            self.warn(line, &draft.name, "pieces are not cut again");
+        }
+        self.drafts[index] = draft;
+    }
+
+    /// FROM … TO …, IN …, WITH … or DEFAULT.
+    fn read_partition_bound(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>) {
+        let partition = if reader.eat(&["from"]) {
+            let from = reader.bracketed().and_then(range_bound);
+            reader.eat(&["to"]);
+            PartitionBound::Range(from, reader.bracketed().and_then(range_bound))
+        } else if reader.eat(&["in"]) {
+            let values = reader.bracketed().map(split_commas).unwrap_or_default();
+            if values.iter().any(|it| it.iter().any(|it| it.text == "default")) {
+                PartitionBound::Default
+            } else {
+                // Unwrap a parenthesized value.
+                let first = |it: &&[Token]| {
+                    TokenReader::new(it).bracketed().map_or_else(|| (*it).into(), Into::into)
+                };
+                PartitionBound::List(values.iter().map(first).collect())
+            }
+        } else if reader.eat(&["with"]) {
+            // WITH (MODULUS …) identifies PostgreSQL.
+            if let TableDistribution::Hash(column) = &draft.distribution {
+                draft.distribution =
+                    TableDistribution::VendorHash(column.clone(), VendorHash::Postgres);
+            }
+            PartitionBound::Hash
+        } else {
+            PartitionBound::Default
+        };
+        draft.partitions.push(partition);
+    }
+
+    /// Returns false if the statement is not a Citus distribution call.
+    pub(super) fn read_citus_call(&mut self, mut reader: TokenReader<'_>, line: u32) -> bool {
+        let calls = [
+            "create_distributed_table",
+            "create_distributed_table_concurrently",
+            "create_reference_table",
+        ];
+        if !reader.skip_to(&calls) {
+            return false;
+        }
+        let is_reference = reader.at(&["create_reference_table"]);
+        reader.next();
+        let args = reader.bracketed().map(split_commas).unwrap_or_default();
+        let text = |index: usize| -> Option<&String> {
+            args.get(index)?
+                .iter()
+                .find(|it| it.kind == TokenKind::StringLiteral)
+                .map(|it| &it.text)
+        };
+        // The string argument holds a possibly quoted table name.
+        let tokens = super::lexer::tokenize(text(0).map_or("", String::as_str));
+        let path = TokenReader::new(&tokens).qualified_name();
+        let Some(index) = path.as_ref().and_then(|it| self.draft_index(it)) else {
+            let name = path.map_or_else(String::new, |it| it.name);
+            self.warn(line, &name, "a table that is not there cannot be spread");
+            return true;
+        };
+        let name = self.drafts[index].name.clone();
+        let named_arg = |word: &str| {
+            let has_name = |it: &&&[Token]| it.len() > 2 && it[0].text == word;
+            args.iter().find(has_name).and_then(|it| it.last()).map(|it| it.text.as_str())
+        };
+        if named_arg("colocate_with") == Some("none") {
+            let reason =
+                "tables that are spread by HASH always lie together, whatever colocate_with says";
+            self.warn(line, &name, reason);
+        }
+        if !self.drafts[index].partitions.is_empty() && !is_reference {
+            self.warn(
+                line,
+                &name,
+                "each shard has whole tables: the pieces of PARTITION BY are left out",
+            );
+        }
+        let distribution = if is_reference {
+            TableDistribution::Reference
+        } else {
+            let is_named = args.get(2).is_some_and(|it| it.len() > 1);
+            let method = named_arg("distribution_type")
+                .or_else(|| text(2).map(String::as_str).filter(|_| !is_named));
+            if method.is_some_and(|it| it != "hash") {
+                self.warn(
+                    line,
+                    &name,
+                    "it is spread by HASH, as nothing says which shard has what",
+                );
+            }
+            match text(1) {
+                Some(column) => TableDistribution::VendorHash(
+                    column.trim_matches('"').into(),
+                    VendorHash::Citus,
+                ),
+                None => TableDistribution::Unspecified,
+            }
+        };
+        self.distribution(index, distribution);
+        true
+    }
+}

@@ -1,0 +1,170 @@
+//! A cursor over the tokens of one statement.
+
+use super::lexer::{Token, TokenKind};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct QualifiedName {
+    pub(super) schema: Option<String>,
+    pub(super) name: String,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TokenReader<'t> {
+    pub(super) tokens: &'t [Token],
+}
+
+impl<'t> TokenReader<'t> {
+    pub(super) fn new(tokens: &'t [Token]) -> Self {
+        Self { tokens }
+    }
+
+    pub(super) fn peek(&self) -> Option<&'t Token> {
+        self.tokens.first()
+    }
+
+    pub(super) fn next(&mut self) -> Option<&'t Token> {
+        let (first, rest) = self.tokens.split_first()?;
+        self.tokens = rest;
+        Some(first)
+    }
+
+    pub(super) fn at(&self, words: &[&str]) -> bool {
+        let matched = |(token, word): (&Token, &&str)| {
+            matches!(token.kind, TokenKind::Word | TokenKind::Symbol) && token.text == **word
+        };
+        self.tokens.len() >= words.len() && self.tokens.iter().zip(words).all(matched)
+    }
+
+    pub(super) fn eat(&mut self, words: &[&str]) -> bool {
+        let matched = self.at(words);
+        if matched {
+            self.tokens = &self.tokens[words.len()..];
+        }
+        matched
+    }
+
+    /// Strips trailing `words`, unless they are an operand of a predicate.
+    pub(super) fn eat_suffix(&mut self, words: &[&str]) -> bool {
+        let (before, last) = self.tokens.split_at(self.tokens.len().saturating_sub(words.len()));
+        let expects_operand = |it: &Token| match it.kind {
+            TokenKind::Symbol => it.text != ")",
+            TokenKind::Word => ["where", "and", "or", "not"].contains(&it.text.as_str()),
+            _ => false,
+        };
+        let matched = Self::new(last).at(words) && !before.last().is_some_and(expects_operand);
+        if matched {
+            self.tokens = before;
+        }
+        matched
+    }
+
+    /// Consumes and returns whichever of `words` comes next.
+    pub(super) fn eat_any(&mut self, words: &[&'static str]) -> Option<&'static str> {
+        words.iter().copied().find(|word| self.eat(&[word]))
+    }
+
+    /// Reads `[[database.]schema.]name`, discarding the database.
+    pub(super) fn qualified_name(&mut self) -> Option<QualifiedName> {
+        let mut path = QualifiedName { schema: None, name: self.name()? };
+        while self.eat(&["."]) {
+            let name = self.name()?;
+            path.schema = Some(core::mem::replace(&mut path.name, name));
+        }
+        Some(path)
+    }
+
+    pub(super) fn name(&mut self) -> Option<String> {
+        self.peek().filter(|it| matches!(it.kind, TokenKind::Word | TokenKind::QuotedIdent))?;
+        self.next().map(|it| it.text.clone())
+    }
+
+    /// Consumes a balanced bracket pair and returns its contents.
+    pub(super) fn bracketed(&mut self) -> Option<&'t [Token]> {
+        let brackets = match self.peek()? {
+            it if it.kind != TokenKind::Symbol => return None,
+            it if it.text == "(" => ("(", ")"),
+            it if it.text == "[" => ("[", "]"),
+            it if it.text == "{" => ("{", "}"),
+            _ => return None,
+        };
+        let mut depth = 0_u32;
+        for (i, token) in self.tokens.iter().enumerate() {
+            if token.kind == TokenKind::Symbol && token.text == brackets.0 {
+                depth += 1;
+            } else if token.kind == TokenKind::Symbol && token.text == brackets.1 {
+                depth -= 1;
+                if depth == 0 {
+                    let inner = &self.tokens[1..i];
+                    self.tokens = &self.tokens[i + 1..];
+                    return Some(inner);
+                }
+            }
+        }
+        // Unclosed bracket: take the rest.
+        let inner = &self.tokens[1..];
+        self.tokens = &[];
+        Some(inner)
+    }
+
+    /// Consumes at least one token, stopping before any of `words` outside brackets.
+    pub(super) fn take_until(&mut self, words: &[&str]) -> &'t [Token] {
+        let all = self.tokens;
+        let mut is_first = true;
+        while self.peek().is_some() && (is_first || !words.iter().any(|word| self.at(&[word]))) {
+            if self.bracketed().is_none() {
+                self.next();
+            }
+            is_first = false;
+        }
+        &all[..all.len() - self.tokens.len()]
+    }
+
+    /// Advances to any of `words` outside brackets. Returns false at the end of input.
+    pub(super) fn skip_to(&mut self, words: &[&str]) -> bool {
+        while self.peek().is_some() {
+            if words.iter().any(|word| self.at(&[word])) {
+                return true;
+            }
+            if self.bracketed().is_none() {
+                self.next();
+            }
+        }
+        false
+    }
+
+    /// Reads a parenthesized column list; `None` if it contains an expression.
+    pub(super) fn column_list(&mut self) -> Option<Vec<String>> {
+        split_commas(self.bracketed()?).into_iter().map(key_column).collect()
+    }
+}
+
+/// The column name of a key element, ignoring sort order and prefix length.
+fn key_column(tokens: &[Token]) -> Option<String> {
+    let mut reader = TokenReader::new(tokens);
+    // CockroachDB and MySQL write expressions in parentheses of their own.
+    let name = reader.name()?;
+    if reader.at(&["("]) {
+        let is_length = |it: &[Token]| matches!(it, [one] if one.kind == TokenKind::Number);
+        reader.bracketed().filter(|it| is_length(it))?;
+    }
+    if reader.at(&["."]) || reader.peek().is_some_and(|it| it.kind != TokenKind::Word) {
+        return None;
+    }
+    Some(name)
+}
+
+/// Splits at commas outside brackets.
+pub(super) fn split_commas(tokens: &[Token]) -> Vec<&[Token]> {
+    let mut reader = TokenReader::new(tokens);
+    let mut parts = Vec::new();
+    while reader.peek().is_some() {
+        if reader.at(&[","]) {
+            reader.next();
+            continue;
+        }
+        parts.push(reader.take_until(&[","]));
+    }
+    parts
+}

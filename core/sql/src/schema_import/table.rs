@@ -1,0 +1,380 @@
+//! CREATE TABLE and CREATE INDEX as PostgreSQL, MySQL and CockroachDB write them.
+
+use super::SchemaImporter;
+use super::draft::{ColumnDraft, ForeignKeyDraft, IndexDraft, TableDraft, UniqueKeyDraft};
+use super::lexer::{Token, TokenKind};
+use super::reader::{QualifiedName, TokenReader, split_commas};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+
+/// Keywords that end a DEFAULT expression.
+const DEFAULT_TERMINATORS: [&str; 14] = [
+    "not",
+    "null",
+    "primary",
+    "unique",
+    "check",
+    "references",
+    "generated",
+    "constraint",
+    "comment",
+    "auto_increment",
+    "collate",
+    "on",
+    "key",
+    "family",
+];
+
+/// Whether a parse error at `word` indicates another database's CREATE TABLE syntax.
+pub(super) fn is_foreign_keyword(word: &str) -> bool {
+    let keywords = [
+        "uuid",
+        "json",
+        "jsonb",
+        "timestamptz",
+        "time",
+        "datetime",
+        "enum",
+        "inet",
+        "key",
+        "index",
+        "family",
+        "generated",
+        "auto_increment",
+        "comment",
+        "collate",
+        "exclude",
+        "bytes",
+        "bit",
+        "longtext",
+        "mediumtext",
+        "tinytext",
+        "citext",
+        "with",
+        "[",
+    ];
+    keywords.contains(&word)
+}
+
+/// Distinguishes an inline index or family from a column named `key`, `index` or `family`.
+fn at_index_definition(reader: TokenReader<'_>) -> bool {
+    let mut rest = reader;
+    rest.next();
+    if rest.peek().is_some_and(|it| it.kind != TokenKind::Symbol) {
+        rest.next();
+    }
+    let is_number = |it: &Token| it.kind == TokenKind::Number;
+    rest.bracketed().is_some_and(|inner| !inner.first().is_some_and(is_number))
+}
+
+impl SchemaImporter {
+    /// Resolves a name clash with a schema prefix. The table in `public` keeps its name.
+    fn unique_table_name(&mut self, path: &QualifiedName) -> String {
+        let prefixed = |path: &QualifiedName| match &path.schema {
+            Some(schema) if schema != "public" => Some(format!("{schema}_{}", path.name)),
+            _ => None,
+        };
+        let existing = self.drafts.iter_mut().find(|it| it.name == path.name && it.path != *path);
+        match (existing, prefixed(path)) {
+            (Some(_), Some(name)) => return name,
+            (Some(existing), None) => {
+                if let Some(other) = prefixed(&existing.path) {
+                    existing.name = other;
+                }
+            }
+            (None, _) => {}
+        }
+        path.name.clone()
+    }
+
+    pub(super) fn create_table(&mut self, mut reader: TokenReader<'_>, line: u32) {
+        reader.eat(&["if", "not", "exists"]);
+        let Some(path) = reader.qualified_name() else {
+            self.warn(line, "CREATE TABLE", "it has no name");
+            return;
+        };
+        let mut draft =
+            TableDraft { name: self.unique_table_name(&path), path, line, ..TableDraft::default() };
+        if reader.eat(&["partition", "of"]) {
+            draft.is_partition = true;
+            self.drafts.push(draft);
+            let Some(parent) = reader.qualified_name() else { return };
+            reader.bracketed();
+            self.attach_partition(&parent, reader, line);
+            return;
+        }
+        let Some(elements) = reader.bracketed() else {
+            self.warn(line, &draft.name, "its columns do not stand in parentheses");
+            return;
+        };
+        for element in split_commas(elements) {
+            self.read_table_element(&mut draft, TokenReader::new(element));
+        }
+        self.read_table_options(&mut draft, reader);
+        self.drafts.push(draft);
+    }
+
+    /// Reads a column, constraint or inline index.
+    pub(super) fn read_table_element(
+        &mut self,
+        draft: &mut TableDraft,
+        mut reader: TokenReader<'_>,
+    ) {
+        let line = reader.peek().map_or(draft.line, |it| it.line);
+        let mut name = None;
+        if reader.eat(&["constraint"])
+            && !["primary", "unique", "check", "foreign"].iter().any(|it| reader.at(&[it]))
+        {
+            name = reader.name();
+        }
+        let object = format!("{}.{}", draft.name, name.as_deref().unwrap_or("key"));
+        if reader.eat(&["primary", "key"]) {
+            reader.skip_to(&["("]);
+            self.read_key(draft, &mut reader, true, &object, line);
+        } else if reader.eat(&["check"]) {
+            draft.checks.extend(reader.bracketed().map(|it| (it.into(), line)));
+        } else if reader.eat(&["foreign", "key"]) {
+            if !reader.at(&["("]) {
+                reader.name();
+            }
+            let columns = reader.column_list().unwrap_or_default();
+            if reader.eat(&["references"]) {
+                self.read_references(draft, &mut reader, columns, line);
+            }
+        } else if reader.at(&["exclude", "using"]) || reader.at(&["exclude", "("]) {
+            self.warn(line, &object, "there is no EXCLUDE");
+        } else if reader.eat(&["like"]) {
+            let other = reader.qualified_name().and_then(|it| self.find_draft_mut(&it).cloned());
+            draft.columns.extend(other.into_iter().flat_map(|it| it.columns));
+        } else if let Some(word) = ["fulltext", "spatial", "inverted", "vector"]
+            .into_iter()
+            .find(|it| reader.at(&[it, "key"]) || reader.at(&[it, "index"]))
+        {
+            self.warn(line, &object, &format!("there is no {} index", word.to_uppercase()));
+        } else if reader.at(&["family"]) && at_index_definition(reader) {
+            // CockroachDB column families are ignored.
+        } else if reader.at(&["unique"]) || reader.at(&["key"]) || reader.at(&["index"]) {
+            let unique = reader.at(&["unique"]);
+            if !unique && !at_index_definition(reader) {
+                self.read_column(draft, reader);
+                return;
+            }
+            reader.next();
+            reader.eat_any(&["key", "index"]);
+            if !reader.at(&["("]) && !reader.at(&["nulls"]) {
+                name = reader.name();
+            }
+            reader.eat(&["nulls", "not", "distinct"]);
+            if unique {
+                self.read_key(draft, &mut reader, false, &object, line);
+            } else {
+                self.read_index(draft, reader, name.as_deref(), false, line);
+            }
+        } else {
+            self.read_column(draft, reader);
+        }
+    }
+
+    fn read_key(
+        &mut self,
+        draft: &mut TableDraft,
+        reader: &mut TokenReader<'_>,
+        primary: bool,
+        object: &str,
+        line: u32,
+    ) {
+        match reader.column_list() {
+            Some(columns) => {
+                // CockroachDB lists the primary key twice.
+                if !primary || !draft.keys.iter().any(|it| it.primary) {
+                    draft.keys.push(UniqueKeyDraft { columns, primary });
+                }
+            }
+            None => self.warn(line, object, "a key is made of columns, not of expressions"),
+        }
+    }
+
+    fn read_references(
+        &mut self,
+        draft: &mut TableDraft,
+        reader: &mut TokenReader<'_>,
+        columns: Vec<String>,
+        line: u32,
+    ) {
+        let Some(table) = reader.qualified_name() else { return };
+        let referenced_columns = reader.column_list().unwrap_or_default();
+        let mut actions = String::new();
+        loop {
+            if reader.at(&["on", "delete"]) || reader.at(&["on", "update"]) {
+                reader.next();
+                let when = reader.next().map_or("", |it| it.text.as_str());
+                if reader.eat(&["cascade"]) {
+                    actions += &format!(" on {when} cascade");
+                } else if reader.eat(&["set", "null"]) {
+                    actions += &format!(" on {when} set null");
+                } else if reader.eat(&["set", "default"]) {
+                    let reason = "there is no SET DEFAULT: such a change is refused";
+                    self.warn(line, &format!("{}.{}", draft.name, columns.join("_")), reason);
+                } else if !reader.eat(&["no", "action"]) {
+                    reader.eat(&["restrict"]);
+                }
+            } else if reader.eat(&["match"]) {
+                reader.next();
+            } else if reader.eat(&["not", "deferrable"]) || reader.eat(&["not", "valid"]) {
+            } else if reader.eat(&["deferrable"]) || reader.eat(&["initially", "deferred"]) {
+                let reason = "a foreign key is looked at with each statement, not at the end";
+                self.warn(line, &format!("{}.{}", draft.name, columns.join("_")), reason);
+                reader.eat(&["initially", "deferred"]);
+            } else {
+                break;
+            }
+        }
+        draft.foreign_keys.push(ForeignKeyDraft {
+            columns,
+            table,
+            referenced_columns,
+            actions,
+            line,
+        });
+    }
+
+    pub(super) fn read_column(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>) {
+        let line = reader.peek().map_or(draft.line, |it| it.line);
+        let Some(name) = reader.name() else {
+            let lexeme = reader.peek().map_or("", |it| it.text.as_str());
+            self.warn(line, &draft.name, &format!("no column begins with {lexeme}"));
+            return;
+        };
+        let object = format!("{}.{name}", draft.name);
+        let mut column = ColumnDraft { name: name.clone(), line, ..ColumnDraft::default() };
+        column.data_type = self.read_type(&mut reader).unwrap_or_default();
+        if column.data_type.name.is_empty() {
+            column.data_type.name = "text".into();
+        }
+        column.is_identity = column.data_type.is_serial;
+        if let Some(warning) = column.data_type.warning.clone() {
+            self.warn(line, &object, &warning);
+        }
+        while let Some(token) = reader.peek() {
+            let key_columns = || vec![name.clone()];
+            if reader.eat(&["constraint"]) {
+                reader.name();
+            } else if reader.eat(&["not", "null"]) {
+                column.not_null = true;
+            } else if reader.eat(&["default"]) {
+                column.default = Some(reader.take_until(&DEFAULT_TERMINATORS).into());
+            } else if reader.eat(&["primary", "key"]) {
+                draft.keys.push(UniqueKeyDraft { columns: key_columns(), primary: true });
+            } else if reader.eat(&["unique"]) {
+                reader.eat(&["key"]);
+                draft.keys.push(UniqueKeyDraft { columns: key_columns(), primary: false });
+            } else if reader.eat(&["check"]) {
+                draft.checks.extend(reader.bracketed().map(|it| (it.into(), line)));
+            } else if reader.eat(&["references"]) {
+                self.read_references(draft, &mut reader, key_columns(), line);
+            } else if reader.eat(&["auto_increment"]) || self.eat_identity(&mut reader) {
+                column.is_identity = true;
+            } else if reader.at(&["generated", "always", "as"]) || reader.at(&["as", "("]) {
+                reader.skip_to(&["("]);
+                reader.bracketed();
+                reader.eat_any(&["stored", "virtual"]);
+                self.warn(line, &object, "no column is worked out from others: it is a plain one");
+            } else if reader.eat(&["on", "update"]) {
+                reader.take_until(&DEFAULT_TERMINATORS);
+                self.warn(line, &object, "there is no ON UPDATE for a column");
+            } else if reader.eat(&["comment"]) || reader.eat(&["collate"]) {
+                reader.qualified_name();
+                reader
+                    .peek()
+                    .filter(|it| it.kind == TokenKind::StringLiteral)
+                    .and_then(|_| reader.next());
+            } else if reader.eat(&["null"]) || reader.eat(&["not", "visible"]) {
+            } else {
+                self.warn(line, &object, &format!("{} is not known", token.text.to_uppercase()));
+                reader.next();
+                reader.take_until(&DEFAULT_TERMINATORS);
+            }
+        }
+        draft.columns.push(column);
+    }
+
+    /// GENERATED … AS IDENTITY.
+    pub(super) fn eat_identity(&self, reader: &mut TokenReader<'_>) -> bool {
+        let matched = reader.eat(&["generated", "always", "as", "identity"])
+            || reader.eat(&["generated", "by", "default", "as", "identity"]);
+        if matched {
+            reader.bracketed();
+        }
+        matched
+    }
+
+    pub(super) fn create_index(&mut self, mut reader: TokenReader<'_>, unique: bool, line: u32) {
+        reader.eat(&["concurrently"]);
+        reader.eat(&["if", "not", "exists"]);
+        let name =
+            if reader.at(&["on"]) { None } else { reader.qualified_name().map(|it| it.name) };
+        reader.eat(&["on"]);
+        reader.eat(&["only"]);
+        let table = reader.qualified_name();
+        let Some(position) = table.as_ref().and_then(|it| self.draft_index(it)) else {
+            self.warn(line, &name.unwrap_or_default(), "its table is not there");
+            return;
+        };
+        let mut draft = core::mem::take(&mut self.drafts[position]);
+        if !draft.is_partition {
+            self.read_index(&mut draft, reader, name.as_deref(), unique, line);
+        }
+        self.drafts[position] = draft;
+    }
+
+    /// Reads an index definition after its name.
+    fn read_index(
+        &mut self,
+        draft: &mut TableDraft,
+        mut reader: TokenReader<'_>,
+        name: Option<&str>,
+        unique: bool,
+        line: u32,
+    ) {
+        let mut object = name.map_or_else(|| format!("an index of {}", draft.name), String::from);
+        if reader.eat(&["using"]) {
+            let method = reader.name().unwrap_or_default();
+            if !["btree", "hash"].contains(&method.as_str()) {
+                let reason = format!("there is no {} index", method.to_uppercase());
+                self.warn(line, &object, &reason);
+                return;
+            }
+        }
+        let Some(columns) = reader.column_list() else {
+            self.warn(line, &object, "an index is on columns, not on expressions");
+            return;
+        };
+        // INCLUDE is kept only for global indexes; local ones have the whole row at hand.
+        let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
+        let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
+        let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));
+        let (included, scope) =
+            (scope.and(included).unwrap_or_default(), scope.unwrap_or_default());
+        reader.eat_suffix(&["local"]);
+        let mut filter = Vec::new();
+        if reader.skip_to(&["where"]) && reader.eat(&["where"]) {
+            while let Some(token) = reader.next() {
+                filter.push(token.clone());
+            }
+        }
+        if object.starts_with("an index") {
+            object = format!("{}_{}_idx", draft.name, columns.join("_"));
+        }
+        draft.indexes.push(IndexDraft {
+            scope,
+            included,
+            name: object,
+            unique,
+            columns,
+            filter,
+            line,
+        });
+    }
+}

@@ -1,0 +1,169 @@
+//! Maps foreign data types to the closest supported ones.
+
+use super::SchemaImporter;
+use super::lexer::{Token, TokenKind};
+use super::reader::{TokenReader, split_commas};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct MappedType {
+    /// SQL name of the supported type.
+    pub(super) name: String,
+    /// Set if the mapping is lossy.
+    pub(super) warning: Option<String>,
+    pub(super) enum_values: Vec<String>,
+    pub(super) is_serial: bool,
+}
+
+impl MappedType {
+    fn named(name: &str) -> Self {
+        Self { name: name.into(), ..Self::default() }
+    }
+}
+
+const IGNORED_MODIFIERS: [&str; 6] =
+    ["precision", "varying", "zerofill", "signed", "binary", "local"];
+
+/// Returns the supported type and whether the mapping is lossy.
+fn closest_type(name: &str) -> Option<(&'static str, bool)> {
+    Some(match name {
+        "smallint" | "int2" | "smallserial" | "serial2" | "tinyint" => ("smallint", false),
+        "int" | "integer" | "int4" | "mediumint" | "year" | "serial" | "serial4" => {
+            ("integer", false)
+        }
+        "bigint" | "int8" | "int64" | "bigserial" | "serial8" => ("bigint", false),
+        "numeric" | "decimal" | "dec" | "fixed" => ("numeric", false),
+        "real" | "float" | "float4" | "float8" | "double" => ("double precision", false),
+        "bool" | "boolean" => ("boolean", false),
+        "character" | "char" | "varchar" | "nvarchar" | "nchar" | "text" | "tinytext"
+        | "mediumtext" | "longtext" | "string" | "bpchar" | "clob" => ("text", false),
+        "name" | "citext" => ("text", true),
+        "date" => ("date", false),
+        "timestamp" | "datetime" => ("timestamp", false),
+        "timestamptz" => ("timestamptz", false),
+        "interval" => ("interval", false),
+        // A time of day becomes the interval since midnight.
+        "time" | "timetz" => ("interval", true),
+        "bytea" | "bytes" | "blob" | "tinyblob" | "mediumblob" | "longblob" | "binary"
+        | "varbinary" => ("bytea", false),
+        "money" => ("numeric", true),
+        "uuid" => ("uuid", false),
+        "json" | "jsonb" | "xml" | "inet" | "cidr" | "macaddr" | "tsvector" | "bit" | "varbit"
+        | "hstore" | "point" | "geometry" | "geography" | "regclass" | "oid" | "tsrange"
+        | "tstzrange" | "daterange" | "int4range" | "int8range" | "numrange" | "vector" => {
+            ("text", true)
+        }
+        _ => return None,
+    })
+}
+
+impl SchemaImporter {
+    /// Unknown types map to TEXT.
+    pub(super) fn read_type(&self, reader: &mut TokenReader<'_>) -> Option<MappedType> {
+        let path = reader.qualified_name()?;
+        if let Some(user_type) = self.user_types.get(&path.name) {
+            let mut user_type = user_type.clone();
+            self.read_array_suffix(reader, &mut user_type, &path.name);
+            return Some(user_type);
+        }
+        let name = path.name.as_str();
+        let mut mapped = match closest_type(name) {
+            Some((closest, is_lossy)) => MappedType {
+                warning: is_lossy.then(|| format!("there is no type {name}: it is {closest} here")),
+                is_serial: name.contains("serial"),
+                ..MappedType::named(closest)
+            },
+            None if matches!(name, "enum" | "set") => MappedType {
+                warning: (name == "set").then(|| "there is no type set: it is text here".into()),
+                ..MappedType::named("text")
+            },
+            None => MappedType {
+                warning: Some(format!("there is no type {name}: it is text here")),
+                ..MappedType::named("text")
+            },
+        };
+        let mut size = reader.bracketed();
+        loop {
+            if reader.eat_any(&IGNORED_MODIFIERS).is_some() {
+            } else if reader.eat(&["unsigned"]) {
+                mapped.name = match mapped.name.as_str() {
+                    "smallint" => "integer".into(),
+                    "integer" => "bigint".into(),
+                    _ => mapped.name,
+                };
+            } else if reader.eat(&["without", "time", "zone"]) {
+            } else if name == "timestamp" && reader.eat(&["with", "time", "zone"]) {
+                mapped.name = "timestamptz".into();
+            } else if reader.eat(&["with", "time", "zone"]) {
+                mapped.warning =
+                    Some("times have no zone here: those of one zone are compared".into());
+            } else if reader.eat(&["character", "set"])
+                || reader.eat(&["charset"])
+                || reader.eat(&["collate"])
+            {
+                reader.qualified_name();
+            } else if reader.at(&["("]) {
+                size = reader.bracketed();
+            } else {
+                break;
+            }
+        }
+        match size {
+            Some(values) if name == "enum" => {
+                let texts = split_commas(values).into_iter().flatten();
+                let texts = texts.filter(|it| it.kind == TokenKind::StringLiteral);
+                mapped.enum_values = texts.map(|it| it.text.clone()).collect();
+            }
+            Some(size) if mapped.name == "numeric" => {
+                let size: Vec<&str> = size.iter().map(|it| it.text.as_str()).collect();
+                mapped.name = format!("numeric({})", size.concat().replace(',', ", "));
+            }
+            Some([one]) if name == "bit" && one.text == "1" => {
+                mapped = MappedType::named("boolean")
+            }
+            _ => {}
+        }
+        self.read_array_suffix(reader, &mut mapped, name);
+        Some(mapped)
+    }
+
+    fn read_array_suffix(&self, reader: &mut TokenReader<'_>, mapped: &mut MappedType, name: &str) {
+        let mut is_array = reader.eat(&["array"]);
+        while reader.at(&["["]) {
+            is_array |= reader.bracketed().is_some();
+        }
+        if is_array {
+            let warning = format!("there are no arrays: {name}[] is text here");
+            *mapped = MappedType { warning: Some(warning), ..MappedType::named("text") };
+        }
+    }
+
+    /// CREATE TYPE and CREATE DOMAIN.
+    pub(super) fn create_type(&mut self, reader: &mut TokenReader<'_>, is_domain: bool, line: u32) {
+        let Some(path) = reader.qualified_name() else { return };
+        reader.eat(&["as"]);
+        let mapped = if is_domain {
+            let mapped = self.read_type(reader).unwrap_or_else(|| MappedType::named("text"));
+            if reader.take_until(&[]).iter().any(|it| it.text == "check") {
+                let reason = "the CHECK of a domain is left out: it can stand in a table";
+                self.warn(line, &path.name, reason);
+            }
+            mapped
+        } else if reader.eat(&["enum"]) {
+            let values = reader.bracketed().map(split_commas).unwrap_or_default();
+            let is_text = |it: &&Token| it.kind == TokenKind::StringLiteral;
+            let values = values.into_iter().flatten().filter(is_text).map(|it| it.text.clone());
+            let values: Vec<String> = values.collect();
+            if path.name == "crdb_internal_region" {
+                self.regions.clone_from(&values);
+            }
+            MappedType { enum_values: values, ..MappedType::named("text") }
+        } else {
+            let warning = format!("there is no type {}: it is text here", path.name);
+            MappedType { warning: Some(warning), ..MappedType::named("text") }
+        };
+        self.user_types.insert(path.name, mapped);
+    }
+}

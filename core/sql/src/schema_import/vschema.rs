@@ -1,0 +1,169 @@
+//! Imports a Vitess VSchema. The primary vindex becomes the shard key; lookup vindexes become
+//! global indexes.
+
+use super::SchemaImporter;
+use super::draft::{ColumnDraft, IndexDraft, TableDistribution, TableDraft};
+use super::lexer::{Token, TokenKind};
+use super::reader::{QualifiedName, TokenReader, split_commas};
+use super::types::MappedType;
+use crate::shard::VendorHash;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+const MAX_KEYSPACE_DEPTH: usize = 4;
+
+fn json_members(tokens: &[Token]) -> Vec<(&str, &[Token])> {
+    let inner = TokenReader::new(tokens).bracketed().unwrap_or_default();
+    let pair = |it: &'_ [Token]| it.len() > 2 && it[1].text == ":";
+    split_commas(inner)
+        .into_iter()
+        .filter(|it| pair(it))
+        .map(|it| (it[0].text.as_str(), &it[2..]))
+        .collect()
+}
+
+fn json_field<'t>(tokens: &'t [Token], name: &str) -> Option<&'t [Token]> {
+    json_members(tokens).into_iter().find(|it| it.0 == name).map(|it| it.1)
+}
+
+fn json_string<'t>(tokens: &'t [Token], name: &str) -> Option<&'t str> {
+    json_field(tokens, name)?.first().map(|it| it.text.as_str())
+}
+
+fn json_elements(tokens: &[Token]) -> Vec<&[Token]> {
+    TokenReader::new(tokens).bracketed().map(split_commas).unwrap_or_default()
+}
+
+impl SchemaImporter {
+    /// Reads one keyspace, or an object that contains several.
+    pub(super) fn read_vschema(&mut self, tokens: &[Token]) {
+        self.read_keyspace(tokens, MAX_KEYSPACE_DEPTH);
+    }
+
+    fn read_keyspace(&mut self, tokens: &[Token], depth: usize) {
+        let line = tokens.first().map_or(1, |it| it.line);
+        let Some(tables) = json_field(tokens, "tables") else {
+            for (_, inner) in
+                json_members(tokens).into_iter().filter(|it| it.1[0].text == "{" && depth > 0)
+            {
+                self.read_keyspace(inner, depth - 1);
+            }
+            return;
+        };
+        if json_string(tokens, "sharded") == Some("false") {
+            self.warn(
+                line,
+                "a keyspace",
+                "it is not sharded there, and here its tables lie on all shards",
+            );
+        }
+        let vindexes = json_field(tokens, "vindexes").unwrap_or_default();
+        for (name, table) in json_members(tables) {
+            self.read_vschema_table(name, table, vindexes);
+        }
+    }
+
+    fn read_vschema_table(&mut self, name: &str, table: &[Token], vindexes: &[Token]) {
+        let line = table.first().map_or(1, |it| it.line);
+        let kind = json_string(table, "type").unwrap_or_default();
+        if kind == "sequence" {
+            return;
+        }
+        let path = QualifiedName { schema: None, name: name.to_string() };
+        let index = self.draft_index(&path).or_else(|| self.draft_from_vschema(path, table, line));
+        let Some(index) = index else {
+            self.warn(line, name, "no CREATE TABLE says which columns it has");
+            return;
+        };
+        if kind == "reference" {
+            self.distribution(index, TableDistribution::Reference);
+            return;
+        }
+        for (position, vindex) in json_field(table, "column_vindexes")
+            .map(json_elements)
+            .unwrap_or_default()
+            .into_iter()
+            .enumerate()
+        {
+            let columns = json_field(vindex, "columns").map(json_elements).unwrap_or_default();
+            let first = columns.first().and_then(|it| it.first()).map(|it| it.text.as_str());
+            let Some(column) = json_string(vindex, "column").or(first) else { continue };
+            let vindex_name = json_string(vindex, "name").unwrap_or_default();
+            let vindex_type = json_field(vindexes, vindex_name)
+                .and_then(|it| json_string(it, "type"))
+                .unwrap_or(vindex_name);
+            let line = vindex.first().map_or(line, |it| it.line);
+            if position > 0 && vindex_type.contains("lookup") {
+                // A unique vindex is unique only in its owner table.
+                let owner =
+                    json_field(vindexes, vindex_name).and_then(|it| json_string(it, "owner"));
+                let unique =
+                    vindex_type.contains("unique") && columns.len() < 2 && owner == Some(name);
+                // The lookup table may be in the schema too, under the name of its vindex.
+                let (name, columns) = (format!("{vindex_name}_vindex"), Vec::from([column.into()]));
+                self.drafts[index].indexes.push(IndexDraft {
+                    name,
+                    unique,
+                    scope: " global",
+                    included: Vec::new(),
+                    columns,
+                    filter: Vec::new(),
+                    line,
+                });
+                continue;
+            }
+            if position > 0 {
+                let reason =
+                    "a second vindex is left out: other columns are looked up on all shards";
+                self.warn(line, &format!("{name}.{column}"), reason);
+                continue;
+            }
+            let matches_type =
+                |it: &&(&str, VendorHash)| it.0.strip_prefix("vitess_") == Some(vindex_type);
+            if let Some((_, product)) = VendorHash::ALL.iter().find(matches_type) {
+                self.distribution(index, TableDistribution::VendorHash(column.into(), *product));
+                continue;
+            }
+            if vindex_type.starts_with("region") {
+                let reason = "no row is bound to a region: it is spread by HASH";
+                self.warn(line, &format!("{name}.{column}"), reason);
+            } else {
+                let reason = format!(
+                    "there is no vindex {vindex_type}: rows lie on other shards than there"
+                );
+                self.warn(line, &format!("{name}.{column}"), &reason);
+            }
+            self.distribution(index, TableDistribution::Hash(column.into()));
+        }
+    }
+
+    /// Creates a table that has no CREATE TABLE from the VSchema's column list.
+    fn draft_from_vschema(
+        &mut self,
+        path: QualifiedName,
+        table: &[Token],
+        line: u32,
+    ) -> Option<usize> {
+        let columns = json_elements(json_field(table, "columns")?);
+        let column = |it: &&[Token]| {
+            let word = json_string(it, "type").unwrap_or("text").to_lowercase();
+            let word = [Token { kind: TokenKind::Word, text: word, line }];
+            let data_type = self.read_type(&mut TokenReader::new(&word))?;
+            let data_type = MappedType { warning: None, ..data_type };
+            Some(ColumnDraft {
+                name: json_string(it, "name")?.into(),
+                data_type,
+                line,
+                ..ColumnDraft::default()
+            })
+        };
+        let columns: Vec<ColumnDraft> = columns.iter().filter_map(column).collect();
+        if columns.is_empty() {
+            return None;
+        }
+        let name: String = path.name.clone();
+        self.drafts.push(TableDraft { path, name, line, columns, ..TableDraft::default() });
+        Some(self.drafts.len() - 1)
+    }
+}

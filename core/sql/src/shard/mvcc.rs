@@ -1,0 +1,332 @@
+//! Shard-side MVCC and the two-phase commit participant.
+//!
+//! Tables hold the latest committed rows, and uncommitted writes are kept apart as intents. A
+//! commit moves the replaced versions to an undo log for older snapshots (as in InnoDB and Oracle,
+//! unlike PostgreSQL). Nothing blocks here, because the gateway owns all locks. Rollback needs no
+//! message: a shard discards the intents that the gateway no longer lists.
+
+use super::read_view::{Overlays, RowOverrides};
+use super::store::TablePartition;
+use super::{GcWatermark, ShardRequest, ShardResponse, ShardStore, Snapshot, TxnContext};
+use crate::error::{SqlError, SqlResult};
+use crate::value::{Row, Value};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+
+pub const INTENTS_LOST_MESSAGE: &str =
+    "a shard was restarted and has lost what the transaction had changed there";
+
+/// An uncommitted row version; `row` is `None` for a deletion.
+#[derive(Clone, Debug)]
+struct WriteIntent {
+    /// Sequence number of the write within its transaction.
+    write_id: u32,
+    table: Rc<str>,
+    row_id: i64,
+    row: Option<Row>,
+}
+
+/// A transaction's intents on one shard, ordered by write ID.
+#[derive(Clone, Debug)]
+pub struct ShardTxn {
+    txn_id: u64,
+    intents: Vec<WriteIntent>,
+    /// Prepared intents are retained until the gateway decides.
+    prepared: bool,
+}
+
+/// A row's version before `commit`; `row` is `None` if that commit inserted it.
+#[derive(Clone, Debug)]
+struct UndoRecord {
+    commit: u64,
+    table: Rc<str>,
+    row_id: i64,
+    row: Option<Row>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct MvccState {
+    active: Vec<ShardTxn>,
+    undo_log: Vec<UndoRecord>,
+    /// All transactions with lower IDs have finished.
+    min_active_txn: u64,
+    /// Committed transactions at or above `min_active_txn`.
+    finished: Vec<u64>,
+}
+
+impl Snapshot {
+    /// Whether this commit sequence number is visible.
+    #[must_use]
+    pub fn sees(&self, commit: u64) -> bool {
+        commit <= self.last_commit && !self.in_progress.contains(&commit)
+    }
+}
+
+impl MvccState {
+    fn collect_garbage(&mut self, watermark: GcWatermark) {
+        self.min_active_txn = self.min_active_txn.max(watermark.transaction);
+        let min_active_txn = self.min_active_txn;
+        self.active.retain(|txn| txn.txn_id >= min_active_txn);
+        self.finished.retain(|txn_id| *txn_id >= min_active_txn);
+        self.undo_log.retain(|undo| undo.commit > watermark.commit);
+    }
+
+    fn is_finished(&self, txn_id: u64) -> bool {
+        txn_id < self.min_active_txn || self.finished.contains(&txn_id)
+    }
+
+    /// Returns the intents of the sorted `write_ids`. Fails if a restart lost any.
+    fn live_intents<'t>(
+        &'t self,
+        txn_id: u64,
+        write_ids: &'t [u32],
+    ) -> SqlResult<impl Iterator<Item = &'t WriteIntent>> {
+        let txn = self.active.iter().find(|txn| txn.txn_id == txn_id);
+        let intents = txn.map_or(&[][..], |txn| &txn.intents);
+        let is_known = |write_id: &u32| {
+            intents.binary_search_by(|intents| intents.write_id.cmp(write_id)).is_ok()
+        };
+        if !write_ids.iter().all(is_known) {
+            return Err(SqlError::new(INTENTS_LOST_MESSAGE).hint("begin the transaction again"));
+        }
+        Ok(intents.iter().filter(|it| write_ids.binary_search(&it.write_id).is_ok()))
+    }
+}
+
+impl ShardStore {
+    #[must_use]
+    pub fn active_txn_count(&self) -> usize {
+        self.transactions.active.len()
+    }
+
+    #[must_use]
+    pub fn prepared_txn_count(&self) -> usize {
+        self.transactions.active.iter().filter(|txn| txn.prepared).count()
+    }
+
+    /// Returns a prepared transaction for writing to the log.
+    #[must_use]
+    pub fn prepared_txn(&self, txn_id: u64) -> Option<ShardTxn> {
+        self.transactions.active.iter().find(|txn| txn.txn_id == txn_id && txn.prepared).cloned()
+    }
+
+    /// Restores a prepared transaction during recovery.
+    pub fn restore_prepared(&mut self, txn: ShardTxn) {
+        if !self.transactions.is_finished(txn.txn_id) {
+            self.transactions.active.retain(|it| it.txn_id != txn.txn_id);
+            self.transactions.active.push(txn);
+        }
+    }
+
+    pub(super) fn handle_in_transaction(
+        &mut self,
+        context: &TxnContext,
+        request: &ShardRequest,
+    ) -> (ShardResponse, u64) {
+        self.transactions.collect_garbage(context.watermark);
+        if let ShardRequest::Run(step, _) = request {
+            self.materialize_chunks(step);
+        }
+        let (mut work, transactions) = (request.rows(), &self.transactions);
+        let done = if transactions.is_finished(context.transaction) {
+            Err(SqlError::new("this transaction is over"))
+        } else {
+            match request {
+                ShardRequest::Run(step, inputs) => {
+                    self.overlays(context, false).and_then(|overlays| {
+                        let (response, done) = self.run(step, inputs, Some(&overlays));
+                        work = done;
+                        response
+                    })
+                }
+                ShardRequest::Probe(table, index, keys) => self
+                    .overlays(context, true)
+                    .and_then(|overlays| self.find(table, (*index, keys), Some(&overlays)))
+                    .map(ShardResponse::Rows),
+                ShardRequest::Write(table, deleted, inserted) => {
+                    self.write(context, table, deleted, inserted).map(|()| ShardResponse::Done)
+                }
+                ShardRequest::DefineTable(_)
+                | ShardRequest::DropTable(_)
+                | ShardRequest::InTransaction(..)
+                | ShardRequest::Prepare(..)
+                | ShardRequest::Commit(..) => Err(SqlError::new("a transaction cannot do this")),
+            }
+        };
+        (done.unwrap_or_else(ShardResponse::Failed), work)
+    }
+
+    /// Builds a transaction's view: undo records for its snapshot (skipped if `newest`), then its
+    /// own intents.
+    fn overlays(&self, context: &TxnContext, newest: bool) -> SqlResult<Overlays> {
+        let mut overrides: BTreeMap<Rc<str>, RowOverrides> = BTreeMap::new();
+        if !newest {
+            let unseen = |undo: &&UndoRecord| !context.snapshot.sees(undo.commit);
+            for undo in self.transactions.undo_log.iter().rev().filter(unseen) {
+                let table_overrides = overrides.entry(Rc::clone(&undo.table)).or_default();
+                table_overrides.insert(undo.row_id, undo.row.clone());
+            }
+            for (table, row_ids) in context.recheck_rows.iter().flat_map(|newest| newest.iter()) {
+                if let Some(table_overrides) = overrides.get_mut(table) {
+                    row_ids.iter().for_each(|row_id| {
+                        table_overrides.remove(row_id);
+                    });
+                }
+            }
+        }
+        for intent in self.transactions.live_intents(context.transaction, &context.write_ids)? {
+            let table_overrides = overrides.entry(Rc::clone(&intent.table)).or_default();
+            table_overrides.insert(intent.row_id, intent.row.clone());
+        }
+        self.build_overlays(&overrides)
+    }
+
+    fn build_overlays(&self, overrides: &BTreeMap<Rc<str>, RowOverrides>) -> SqlResult<Overlays> {
+        let mut overlays = Overlays::default();
+        for (table, overrides) in overrides.iter().filter(|(_, overrides)| !overrides.is_empty()) {
+            overlays.insert(self.require_partition(table)?.table(), overrides);
+        }
+        Ok(overlays)
+    }
+
+    /// Records write intents after checking uniqueness. Idempotent per write ID.
+    fn write(
+        &mut self,
+        context: &TxnContext,
+        table: &str,
+        deleted: &[i64],
+        inserted: &[Row],
+    ) -> SqlResult<()> {
+        let write_id = context.next_write_id;
+        let txn = self.transactions.active.iter().find(|it| it.txn_id == context.transaction);
+        if txn.and_then(|it| it.intents.last()).is_some_and(|last| last.write_id >= write_id) {
+            // A retransmission, or a delayed write that has since been rolled back.
+            return Ok(());
+        }
+        let name: Rc<str> = table.into();
+        let intent = |id: i64, row: Option<Row>| {
+            let table = Rc::clone(&name);
+            WriteIntent { write_id, table, row_id: id, row }
+        };
+        let mut new: Vec<WriteIntent> = deleted.iter().map(|id| intent(*id, None)).collect();
+        for (at, row) in inserted.iter().enumerate() {
+            super::store::report_write_progress(self.budget, at)?;
+            new.push(intent(super::store::row_id(row), Some(Rc::clone(row))));
+        }
+        self.check_unique(context, table, &new, inserted)?;
+        let transactions = &mut self.transactions;
+        let at = transactions.active.iter().position(|it| it.txn_id == context.transaction);
+        let at = at.unwrap_or_else(|| {
+            let id = context.transaction;
+            transactions.active.push(ShardTxn { txn_id: id, intents: Vec::new(), prepared: false });
+            transactions.active.len() - 1
+        });
+        let txn = &mut transactions.active[at];
+        // Drop rolled-back intents.
+        txn.intents.retain(|intent| context.write_ids.binary_search(&intent.write_id).is_ok());
+        txn.intents.append(&mut new);
+        Ok(())
+    }
+
+    fn check_unique(
+        &self,
+        context: &TxnContext,
+        name: &str,
+        new: &[WriteIntent],
+        inserted: &[Row],
+    ) -> SqlResult<()> {
+        let table = Rc::clone(self.require_partition(name)?.table());
+        if inserted.is_empty() || !table.indexes.iter().any(|index| index.unique) {
+            return Ok(());
+        }
+        let mut overrides = RowOverrides::new();
+        let own_intents =
+            self.transactions.live_intents(context.transaction, &context.write_ids)?;
+        for intent in own_intents.filter(|intent| &*intent.table == name).chain(new) {
+            overrides.insert(intent.row_id, intent.row.clone());
+        }
+        let mut overlays = Overlays::default();
+        overlays.insert(&table, &overrides);
+        for (at, index) in
+            table.indexes.iter().enumerate().filter(|(_, index)| index.is_checked_locally())
+        {
+            for (position, row) in inserted.iter().enumerate() {
+                super::store::report_write_progress(self.budget, position)?;
+                let key: Row = index.key(row).into();
+                // NULL keys never conflict.
+                if key.iter().any(Value::is_null) {
+                    continue;
+                }
+                let keys = core::slice::from_ref(&key);
+                if self.find(name, (at, keys), Some(&overlays))?.len() > 1 {
+                    return Err(table.unique_violation(index, &key));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Votes to commit if all listed writes are present, and discards any others.
+    pub(super) fn prepare(&mut self, txn_id: u64, write_ids: &[u32]) -> SqlResult<()> {
+        if self.transactions.is_finished(txn_id) {
+            return Err(SqlError::new("this transaction is over"));
+        }
+        self.transactions.live_intents(txn_id, write_ids).map(drop)?;
+        if let Some(txn) = self.transactions.active.iter_mut().find(|it| it.txn_id == txn_id) {
+            txn.intents.retain(|intent| write_ids.binary_search(&intent.write_id).is_ok());
+            txn.prepared = true;
+        }
+        Ok(())
+    }
+
+    /// Applies a prepared transaction's intents. Idempotent.
+    pub(super) fn commit(
+        &mut self,
+        number: u64,
+        commit: u64,
+        watermark: GcWatermark,
+    ) -> SqlResult<()> {
+        let at = self.transactions.active.iter().position(|it| it.txn_id == number);
+        if let Some(at) = at.filter(|at| self.transactions.active[*at].prepared) {
+            let txn = self.transactions.active.remove(at);
+            let mut last: BTreeMap<Rc<str>, RowOverrides> = BTreeMap::new();
+            for intent in txn.intents {
+                last.entry(intent.table).or_default().insert(intent.row_id, intent.row);
+            }
+            for (table, rows) in last.iter() {
+                let partition = self.require_partition_mut(table)?;
+                let before_images = partition.replace(rows);
+                let before_images = before_images.into_iter().map(|(number, row)| {
+                    let table = Rc::clone(table);
+                    UndoRecord { commit, table, row_id: number, row }
+                });
+                self.transactions.undo_log.extend(before_images);
+            }
+            self.transactions.finished.push(number);
+        }
+        self.transactions.collect_garbage(watermark);
+        Ok(())
+    }
+}
+
+impl ShardTxn {
+    /// Simulated size in the log.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        let rows = self.intents.iter().map(|intent| {
+            16 + intent.row.iter().flat_map(|row| row.iter()).map(Value::size_bytes).sum::<u64>()
+        });
+        rows.sum()
+    }
+}
+
+impl TablePartition {
+    /// Installs row versions and returns their before images.
+    fn replace(&mut self, rows: &RowOverrides) -> Vec<(i64, Option<Row>)> {
+        let before_images = rows.keys().map(|row_id| (*row_id, self.take(*row_id)));
+        let before_images = before_images.collect();
+        rows.values().flatten().for_each(|row| self.put(row));
+        before_images
+    }
+}

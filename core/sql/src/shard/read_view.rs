@@ -1,0 +1,150 @@
+//! Read views: the latest committed rows, overlaid with older versions and the transaction's own
+//! writes.
+
+use super::store::{TablePartition, row_id};
+use super::{Chunk, ShardStore};
+use crate::catalog::Table;
+use crate::error::SqlResult;
+use crate::executor::RowFlow;
+use crate::value::{Row, Value};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::string::String;
+
+/// Versions that replace the latest committed ones, by row ID. `None` hides the row.
+pub(super) type RowOverrides = BTreeMap<i64, Option<Row>>;
+
+#[derive(Clone, Debug)]
+struct Overlay {
+    /// IDs of the overridden base rows.
+    hidden: BTreeSet<i64>,
+    /// The replacement rows, with their own indexes.
+    partition: TablePartition,
+}
+
+/// Overlays by table name.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Overlays(BTreeMap<String, Overlay>);
+
+impl Overlays {
+    pub(super) fn insert(&mut self, table: &Rc<Table>, overrides: &RowOverrides) {
+        let mut overlay = Overlay {
+            hidden: BTreeSet::new(),
+            partition: TablePartition::with_indexes(Rc::clone(table)),
+        };
+        for (row_id, row) in overrides.iter() {
+            overlay.hidden.insert(*row_id);
+            if let Some(row) = row {
+                overlay.partition.put(row);
+            }
+        }
+        self.0.insert(table.name.clone(), overlay);
+    }
+}
+
+/// A shard as visible to one statement.
+#[derive(Clone, Copy, Debug)]
+pub struct ReadView<'s> {
+    pub(super) store: &'s ShardStore,
+    pub(super) overlays: Option<&'s Overlays>,
+}
+
+/// A table as visible to one statement.
+#[derive(Clone, Copy, Debug)]
+pub struct TableReadView<'s> {
+    partition: &'s TablePartition,
+    overlay: Option<&'s Overlay>,
+}
+
+impl<'s> ReadView<'s> {
+    #[must_use]
+    pub fn partition(self, table: &str) -> Option<TableReadView<'s>> {
+        let partition = self.store.partition(table)?;
+        let overlays = self.overlays.into_iter().flat_map(|overlays| overlays.0.iter());
+        let mut overlays = overlays.filter(|(name, _)| name.as_str() == table);
+        Some(TableReadView { partition, overlay: overlays.next().map(|(_, overlay)| overlay) })
+    }
+}
+
+type RowVisitor<'f> = &'f mut dyn FnMut(&Row) -> SqlResult<RowFlow>;
+
+/// Visits both inputs in key order, skipping hidden base rows.
+fn merge_scan<'r, K: Ord + 'r>(
+    base: impl Iterator<Item = (&'r K, &'r Row)>,
+    overlaid: impl Iterator<Item = (&'r K, &'r Row)>,
+    hidden: &BTreeSet<i64>,
+    visit: RowVisitor<'_>,
+) -> SqlResult<RowFlow> {
+    let mut overlaid = overlaid.peekable();
+    for (key, row) in base.filter(|(_, row)| !hidden.contains(&row_id(row))) {
+        while let Some((_, first)) = overlaid.next_if(|(other, _)| *other < key) {
+            if visit(first)? == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        if visit(row)? == RowFlow::Stop {
+            return Ok(RowFlow::Stop);
+        }
+    }
+    for (_, row) in overlaid {
+        if visit(row)? == RowFlow::Stop {
+            return Ok(RowFlow::Stop);
+        }
+    }
+    Ok(RowFlow::Continue)
+}
+
+impl<'s> TableReadView<'s> {
+    /// Returns the columnar chunks if they are complete and no overlay applies.
+    #[must_use]
+    pub fn chunks(&self) -> Option<&'s [Rc<Chunk>]> {
+        self.partition.chunks().filter(|_| self.overlay.is_none())
+    }
+
+    /// A lower bound on the number of visible rows.
+    #[must_use]
+    pub fn min_row_count(&self) -> usize {
+        self.partition.len().saturating_sub(self.overlay.map_or(0, |it| it.hidden.len()))
+    }
+
+    /// Visits all rows in row ID order.
+    pub fn scan(&self, visit: RowVisitor<'_>) -> SqlResult<RowFlow> {
+        if let Some(overlay) = self.overlay {
+            return merge_scan(
+                self.partition.rows_with_ids(),
+                overlay.partition.rows_with_ids(),
+                &overlay.hidden,
+                visit,
+            );
+        }
+        for row in self.partition.rows() {
+            if visit(row)? == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+
+    /// Visits the index entries with prefix `equal` whose next column is within the inclusive
+    /// bounds.
+    pub fn scan_index(
+        &self,
+        index: usize,
+        equal: &[Value],
+        low: Option<&Value>,
+        high: Option<&Value>,
+        visit: RowVisitor<'_>,
+    ) -> SqlResult<RowFlow> {
+        let base = self.partition.index_range(index, equal, low, high)?;
+        if let Some(overlay) = self.overlay {
+            let overlaid = overlay.partition.index_range(index, equal, low, high)?;
+            return merge_scan(base, overlaid, &overlay.hidden, visit);
+        }
+        for (_, row) in base {
+            if visit(row)? == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+        }
+        Ok(RowFlow::Continue)
+    }
+}

@@ -1,0 +1,154 @@
+//! Query results in the PostgreSQL dialect under every sharding.
+
+use super::assert_on_all_layouts;
+
+const SHOP: &str = "
+    CREATE TABLE users (id INTEGER PRIMARY KEY, name TEXT NOT NULL, country TEXT);
+    CREATE TABLE orders (id INTEGER PRIMARY KEY, user_id INTEGER, amount INTEGER, status TEXT DEFAULT 'new');
+    INSERT INTO users VALUES (1, 'Ann', 'de'), (2, 'Bob', 'fr'), (3, 'Cid', NULL), (4, 'Dot', 'de');
+    INSERT INTO orders VALUES (10, 1, 50, 'paid'), (11, 1, 70, 'open'), (12, 2, 20, 'paid'), (13, 9, 5, 'paid');
+    INSERT INTO orders (id, user_id, amount) VALUES (14, 3, NULL), (15, NULL, 8);
+";
+
+#[test]
+fn joins_of_every_kind() {
+    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    shop(
+        "SELECT u.name, o.id FROM users u JOIN orders o ON o.user_id = u.id ORDER BY o.id",
+        &["Ann 10", "Ann 11", "Bob 12", "Cid 14"],
+    );
+    shop(
+        "SELECT u.name, o.id FROM users u LEFT JOIN orders o ON o.user_id = u.id AND o.status = 'paid' ORDER BY 1",
+        &["Ann 10", "Bob 12", "Cid -", "Dot -"],
+    );
+    shop(
+        "SELECT u.name, o.id FROM users u RIGHT JOIN orders o ON o.user_id = u.id ORDER BY 2",
+        &["Ann 10", "Ann 11", "Bob 12", "- 13", "Cid 14", "- 15"],
+    );
+    shop(
+        "SELECT u.id, o.id FROM users u FULL JOIN orders o ON o.user_id = u.id ORDER BY 1, 2",
+        &["1 10", "1 11", "2 12", "3 14", "4 -", "- 13", "- 15"],
+    );
+    shop("SELECT count(*) FROM users CROSS JOIN orders", &["24"]);
+    shop(
+        "SELECT * FROM (VALUES (1, 'a'), (2, 'b')) AS x (id, word) JOIN users USING (id) ORDER BY id",
+        &["1 a Ann de", "2 b Bob fr"],
+    );
+    shop(
+        "SELECT id, x.w, y.w FROM (VALUES (1, 'a'), (2, 'b')) x (id, w) FULL JOIN (VALUES (2, 'c'), (3, 'd')) y (id, w) \
+         USING (id) ORDER BY id",
+        &["1 a -", "2 b c", "3 - d"],
+    );
+}
+
+#[test]
+fn three_valued_logic() {
+    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    shop("SELECT name FROM users WHERE country <> 'de' ORDER BY 1", &["Bob"]);
+    shop(
+        "SELECT name FROM users WHERE NOT (country = 'de') OR country IS NULL ORDER BY 1",
+        &["Bob", "Cid"],
+    );
+    shop("SELECT id FROM users WHERE id NOT IN (SELECT user_id FROM orders)", &[]);
+    shop(
+        "SELECT id FROM users WHERE id NOT IN (SELECT user_id FROM orders WHERE user_id > 0) ORDER BY 1",
+        &["4"],
+    );
+    shop("SELECT country FROM users ORDER BY country DESC, id", &["-", "fr", "de", "de"]);
+    shop("SELECT country FROM users ORDER BY country NULLS FIRST, id", &["-", "de", "de", "fr"]);
+    shop(
+        "SELECT NULL = NULL, NULL IS NOT DISTINCT FROM NULL, 1 IN (2, NULL), 1 IN (1, NULL)",
+        &["- t - t"],
+    );
+}
+
+#[test]
+fn grouping_and_aggregates() {
+    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    shop(
+        "SELECT status, count(*), count(amount), sum(amount), min(amount), avg(amount) FROM orders GROUP BY status ORDER BY 1",
+        &[
+            "new 2 1 8 8 8.0000000000000000",
+            "open 1 1 70 70 70.0000000000000000",
+            "paid 3 3 75 5 25.0000000000000000",
+        ],
+    );
+    shop("SELECT count(*), sum(amount), max(amount) FROM orders WHERE id < 0", &["0 - -"]);
+    shop("SELECT count(DISTINCT country), count(DISTINCT id) FROM users", &["2 4"]);
+    shop("SELECT country FROM users GROUP BY country HAVING count(*) > 1", &["de"]);
+    shop(
+        "SELECT count(*) FILTER (WHERE status = 'paid'), string_agg(status, '+') FROM orders WHERE amount > 7 AND id < 14",
+        &["2 paid+open+paid"],
+    );
+    // All columns are functionally dependent on the primary key.
+    shop(
+        "SELECT u.name, sum(o.amount) FROM users u JOIN orders o ON u.id = o.user_id GROUP BY u.id ORDER BY 1",
+        &["Ann 120", "Bob 20", "Cid -"],
+    );
+    shop(
+        "SELECT amount / 30, count(*) FROM orders GROUP BY amount / 30 ORDER BY 1",
+        &["0 3", "1 1", "2 1", "- 1"],
+    );
+}
+
+#[test]
+fn subqueries_and_set_operations() {
+    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    shop(
+        "SELECT name, (SELECT sum(amount) FROM orders o WHERE o.user_id = u.id) FROM users u ORDER BY u.id",
+        &["Ann 120", "Bob 20", "Cid -", "Dot -"],
+    );
+    shop(
+        "SELECT name FROM users u WHERE EXISTS (SELECT 1 FROM orders o WHERE o.user_id = u.id AND amount > 30)",
+        &["Ann"],
+    );
+    shop("SELECT id FROM orders WHERE amount = (SELECT max(amount) FROM orders)", &["11"]);
+    shop(
+        "WITH big AS (SELECT * FROM orders WHERE amount >= 20), of AS (SELECT user_id, count(*) AS n FROM big GROUP BY 1) \
+         SELECT name, n FROM of JOIN users ON id = user_id ORDER BY 1",
+        &["Ann 2", "Bob 1"],
+    );
+    shop(
+        "SELECT id FROM users UNION SELECT user_id FROM orders EXCEPT SELECT 2 ORDER BY 1",
+        &["1", "3", "4", "9", "-"],
+    );
+    shop("SELECT 1 UNION ALL SELECT 2 INTERSECT SELECT 3", &["1"]);
+}
+
+#[test]
+fn window_functions() {
+    let shop = |query: &str, rows: &[&str]| assert_on_all_layouts(SHOP, query, rows);
+    shop(
+        "SELECT id, row_number() OVER (ORDER BY id DESC), sum(amount) OVER (PARTITION BY status ORDER BY id), \
+         lag(id) OVER (PARTITION BY status ORDER BY id), count(*) OVER () FROM orders ORDER BY id",
+        &[
+            "10 6 50 - 6",
+            "11 5 70 - 6",
+            "12 4 70 10 6",
+            "13 3 75 12 6",
+            "14 2 - - 6",
+            "15 1 8 14 6",
+        ],
+    );
+    shop(
+        "SELECT country, count(*), rank() OVER (ORDER BY count(*) DESC) FROM users GROUP BY country ORDER BY 3, 1",
+        &["de 2 1", "fr 1 2", "- 1 2"],
+    );
+    shop(
+        "SELECT i, ntile(3) OVER (ORDER BY i) FROM generate_series(1, 7) AS i ORDER BY i",
+        &["1 1", "2 1", "3 1", "4 2", "5 2", "6 3", "7 3"],
+    );
+}
+
+#[test]
+fn limit_and_offset() {
+    let setup = "CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER); \
+                INSERT INTO t SELECT i, i * 37 % 1000 FROM generate_series(1, 999) AS i;";
+    assert_on_all_layouts(setup, "SELECT v FROM t ORDER BY v DESC LIMIT 3", &["999", "998", "997"]);
+    assert_on_all_layouts(setup, "SELECT v FROM t ORDER BY v LIMIT 2 OFFSET 500", &["501", "502"]);
+    assert_on_all_layouts(
+        setup,
+        "SELECT count(*), sum(v) FROM t WHERE id BETWEEN 100 AND 199 OR id IN (1, 2, 2000)",
+        &["102 51261"],
+    );
+}

@@ -1,0 +1,171 @@
+//! Regression tests from an audit against PostgreSQL.
+
+use super::{cluster, query_rows};
+use crate::Dialect;
+use crate::schema_import::{import_schema, needs_import};
+use alloc::format;
+use alloc::string::String;
+
+const TABLE: &str = "create table t (id int primary key, d date, w text);
+    insert into t values (5, '2020-01-02', '5'), (6, '2020-01-09', 'x');";
+
+fn run_with_table(text: &str) -> String {
+    query_rows(&mut cluster(3, Dialect::Postgres), &format!("{TABLE} {text}")).join("; ")
+}
+
+#[test]
+fn string_literals_are_coerced() {
+    for (text, expected) in [
+        ("select '2020-01-02' in (select d from t), '5' not in (select id from t)", "t f"),
+        ("select d from t except select '2020-01-02'", "2020-01-09"),
+        ("select id from t where id = 5 union select '5'", "5"),
+        (
+            "select a / 2 from (select 1 a) x left join (select 1.0 a) y using (a)",
+            "0.50000000000000000000",
+        ),
+        (r"select length('\xdead'::bytea), '\xde'::bytea || '\xad'::bytea", r"2 \xdead"),
+    ] {
+        assert_eq!(run_with_table(text), expected, "{text}");
+    }
+}
+
+#[test]
+fn unsupported_queries_are_rejected() {
+    let chain = |first: &str, next: &dyn Fn(usize) -> String| {
+        let rest: String = (0..18).map(|at| format!(", c{} as ({})", at + 1, next(at))).collect();
+        format!("with c0 as ({first}){rest} select * from c18 where a = 0")
+    };
+    let rows = (0..30).fold(String::from("id = 1"), |it, _| format!("({it}, 1) < (true, 2)"));
+    for (text, expected) in [
+        ("select 1 from t where id in (select w from t)".into(), "cannot be compared"),
+        ("with p as (select '2020-01-05' since) select 1 from t, p where d >= since".into(), "cannot be compared"),
+        ("select (select max(t.id)) from t".into(), "names only columns of the query round"),
+        (r"select substr('\xdead'::bytea, 2)".into(), "takes no bytea"),
+        ("with recursive r (n, s) as (select 1, 'x' union all select n + 1, s || s from r where n < 40) select count(*) from r".into(), "more than 50000000 values"),
+        (chain("select 1 a", &|at| format!("select x.a from c{at} x, c{at} y, c{at} z")), "more than 512 tables"),
+        (format!("select {rows} from t"), "compares rows more than 2000 times"),
+    ] {
+        let output = run_with_table(&text);
+        assert!(output.contains(expected), "{text}: {output}");
+    }
+    assert_eq!(
+        run_with_table(&chain("select id * 0.0 a from t limit 1", &|at| format!(
+            "select a + a + a + a a from c{at}"
+        ))),
+        "0.0"
+    );
+}
+
+#[test]
+fn any_column_can_be_generated() {
+    let table = "create table a (tenant int, id serial, n bigint generated always as identity,
+        u uuid not null default gen_random_uuid(), at timestamptz default now(), primary key (tenant, id));
+        insert into a (tenant) values (7), (7), (8);";
+    let query = "select sum(id), sum(n), count(distinct u), min(at) = current_date from public.a";
+    assert_eq!(run_with_table(&format!("{table} {query}")), "6 6 3 t");
+    assert_eq!(run_with_table(&format!("{table} drop table a; {table} {query}")), "6 6 3 t");
+}
+
+#[test]
+fn constraints_can_be_added() {
+    for (text, expected) in [
+        ("alter table t add constraint c check (id > 5)", "allows no such row"),
+        ("alter table t add check (id > 4); insert into t values (4)", "allows no such row"),
+        ("alter table t add unique (w); insert into t values (9, null, 'x')", "already"),
+        ("update t set w = 'x'; alter table t add unique (w)", "more than one row"),
+        (
+            "create table a (x int); insert into a values (null); alter table a add primary key (x)",
+            "must have a value",
+        ),
+        (
+            "create table a (x int); alter table a add foreign key (x) references t; insert into a values (5); insert into a values (7)",
+            "a_x_fkey",
+        ),
+        (
+            "create table a (x int); insert into a values (7); alter table a add foreign key (x) references t",
+            "no rows",
+        ),
+    ] {
+        let output = run_with_table(text);
+        assert!(output.contains(expected), "{text}: {output}");
+    }
+    assert_eq!(
+        run_with_table(
+            "create index on t using btree (w); drop index t_w_idx; truncate t; select count(*) from t"
+        ),
+        "0"
+    );
+}
+
+#[test]
+fn schema_import_keeps_trailing_statements() {
+    let text = "create table a (id int primary key, x int); select create_distributed_table('a', 'id');
+        insert into a values (1, 1), (2, 2), (3, 3); update a set x = 9; delete from a where id = 3; selct 1;
+        with s as (select sum(x) from a) select * from s";
+    let imported = import_schema(text);
+    assert_eq!(query_rows(&mut cluster(3, Dialect::Postgres), &imported.sql), ["18"]);
+    assert!(
+        imported.warnings.iter().any(|it| it.render() == "line 2: SELCT: this is not known here")
+    );
+    assert!(!needs_import("create table a (x int); alter table a add y int; selct 1"));
+    assert!(needs_import("create table a (x int); alter table only a add y int"));
+}
+
+#[test]
+fn estimates_use_distinct_counts() {
+    let table = "create table a (id int primary key, few int, many int);
+        insert into a select i, i % 4, i % 50 from generate_series(1, 2000) i;";
+    for (condition, expected) in [
+        ("few = 1", "about 500 rows"),
+        ("many = 1", "about 40 rows"),
+        ("few = 1 and few = 2", "nothing"),
+    ] {
+        let output = run_with_table(&format!("{table} explain select * from a where {condition}"));
+        assert!(output.contains(expected), "{condition}: {output}");
+    }
+    assert!(
+        run_with_table("explain select 1 from t join t u on t.id = u.id").contains("t.id = u.id")
+    );
+}
+
+#[test]
+fn oversized_cross_join_fails_early() {
+    let mut cluster = cluster(3, Dialect::Postgres);
+    query_rows(
+        &mut cluster,
+        "create table a (x int); insert into a select i from generate_series(1, 40000) i",
+    );
+    let series = "generate_series(1, 1000000) a, generate_series(1, 1000000) b";
+    for text in [
+        "count(*) from a, a b",
+        "* from a, a b where a.x < b.x order by 1 limit 1",
+        &format!("* from {series}"),
+    ] {
+        let before = cluster.work;
+        let output = query_rows(&mut cluster, &format!("select {text}")).concat();
+        assert!(output.contains("more than 200000000 rows"), "{text}: {output}");
+        assert!(cluster.work - before < 200_000, "{text}");
+    }
+    assert_eq!(query_rows(&mut cluster, "select 1 from a, a b limit 2"), ["1", "1"]);
+}
+
+#[test]
+fn bigint_and_numeric_compare_with_double_as_double() {
+    let table = "create table x (f float8, b bigint, n numeric);
+        insert into x values (9007199254740992, 9007199254740993, 9007199254740993);";
+    let query = "select f = n, f = b, f in (select n from x), f in (select b from x), b in (select f from x) from x";
+    assert!(run_with_table(&format!("{table} {query}")).ends_with("t t t t t"));
+}
+
+#[test]
+fn schema_import_warns_of_ignored_column_changes() {
+    let warnings = import_schema("create table u (s int, i int); alter table u alter column s type numeric; alter table u rename i to j").warnings;
+    let warnings: alloc::vec::Vec<String> =
+        warnings.iter().map(crate::schema_import::ImportWarning::render).collect();
+    assert!(
+        warnings.len() == 2
+            && warnings[0].contains("keeps the type")
+            && warnings[1].contains("as it was defined"),
+        "{warnings:?}"
+    );
+}

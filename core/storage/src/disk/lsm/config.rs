@@ -1,0 +1,51 @@
+//! LSM configuration.
+
+use super::levels;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[repr(u8)]
+pub enum CompactionStyle {
+    /// One run per level: low read amplification, high write amplification.
+    Levelled = 0,
+    /// Several runs per level: low write amplification, high read amplification.
+    Tiered = 1,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LsmConfig {
+    pub compaction: CompactionStyle,
+    /// Memtable and SSTable size in bytes.
+    pub memtable: u64,
+    /// Size ratio between levels (levelled) or runs per level (tiered).
+    pub fanout: u32,
+    /// Bloom filter bits per key; 0 disables filters.
+    pub filter: u32,
+    /// Block size in bytes.
+    pub block: u32,
+    /// Block cache size in bytes.
+    pub cache: u64,
+}
+
+impl LsmConfig {
+    /// Target size of a level under levelled compaction.
+    #[must_use]
+    pub fn target_bytes(&self, level: usize) -> u64 {
+        let multiplier = u64::from(self.fanout).saturating_pow(level.max(1) as u32);
+        self.memtable.saturating_mul(multiplier)
+    }
+
+    /// `None` for levels limited by run count instead of bytes.
+    #[must_use]
+    pub fn level_capacity(&self, level: usize) -> Option<u64> {
+        (level > 0 && self.compaction == CompactionStyle::Levelled)
+            .then(|| self.target_bytes(level))
+    }
+
+    #[must_use]
+    pub fn l0_stall_threshold(&self) -> usize {
+        match self.compaction {
+            CompactionStyle::Levelled => levels::L0_COMPACTION_TRIGGER * 3,
+            CompactionStyle::Tiered => self.fanout as usize * 3,
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! The write-ahead log.
+//!
+//! The writes of one engine call form one record. The log is segmented so that truncation deletes
+//! whole files. Recovery reads each segment up to the first missing or torn record and then starts
+//! a new one, so unacknowledged records after the gap never reappear.
+
+use super::engine::{EngineOutput, IoCost, StorageResponse};
+use super::entry::{Entry, Key};
+use super::files::{Block, BlockAddr, FileChange, Files};
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+#[derive(Clone, Debug)]
+pub struct Wal {
+    /// Live segments; the last is active.
+    files: Vec<u32>,
+    next_block: u32,
+    /// Last assigned sequence number.
+    pub seq: u32,
+    /// How many bytes the current file has.
+    pub bytes: u64,
+    batch: Vec<Entry>,
+    /// Latest non-durable sequence number per key.
+    unsynced: BTreeMap<Key, u32>,
+    /// Responses awaiting durability: `(sequence number, operation ID, response, cost)`.
+    deferred: VecDeque<(u32, u32, StorageResponse, IoCost)>,
+    /// Planted bug: respond without waiting for durability.
+    early_ack: bool,
+}
+
+impl Wal {
+    /// Starts segment `file` after the existing `files`.
+    #[must_use]
+    pub fn new(mut files: Vec<u32>, file: u32, seq: u32, early_ack: bool) -> Self {
+        files.push(file);
+        let (unsynced, deferred) = (BTreeMap::new(), VecDeque::new());
+        Self {
+            files,
+            next_block: 0,
+            seq,
+            bytes: 0,
+            batch: Vec::new(),
+            unsynced,
+            deferred,
+            early_ack,
+        }
+    }
+
+    /// Returns the entries, in log order, and the segments from file `from` on.
+    #[must_use]
+    pub fn recover(files: &Files, from: u32) -> (Vec<Entry>, Vec<u32>) {
+        let (mut entries, mut wal_files) = (Vec::new(), Vec::new());
+        for file in files.file_ids().into_iter().filter(|file| *file >= from) {
+            for block in files.intact_prefix(file) {
+                if let Block::WalRecord(record) = block {
+                    entries.extend_from_slice(record);
+                    if wal_files.last() != Some(&file) {
+                        wal_files.push(file);
+                    }
+                }
+            }
+        }
+        (entries, wal_files)
+    }
+
+    /// The active segment.
+    #[must_use]
+    pub fn file(&self) -> u32 {
+        self.files.last().copied().unwrap_or_default()
+    }
+
+    /// Buffers a write and assigns its sequence number.
+    pub fn append(&mut self, key: Key, len: Option<u32>) -> Entry {
+        self.seq += 1;
+        let entry = Entry { key, seq: self.seq, len };
+        self.batch.push(entry);
+        self.unsynced.insert(key, entry.seq);
+        entry
+    }
+
+    /// Highest non-durable sequence number among keys `from..=to`.
+    #[must_use]
+    pub fn last_unsynced(&self, from: Key, to: Key) -> Option<u32> {
+        let in_range = self.unsynced.range(from..).take_while(|(key, _)| **key <= to);
+        in_range.map(|(_, seq)| *seq).max()
+    }
+
+    /// Responds once write `depends_on` is durable.
+    pub fn respond(
+        &mut self,
+        op_id: u32,
+        answer: StorageResponse,
+        cost: IoCost,
+        depends_on: Option<u32>,
+        out: &mut EngineOutput,
+    ) {
+        match depends_on.filter(|_| !self.early_ack) {
+            Some(seq) => self.deferred.push_back((seq, op_id, answer, cost)),
+            None => out.responses.push((op_id, answer, cost)),
+        }
+    }
+
+    /// Emits the buffered writes as one record and returns its last sequence number.
+    pub fn flush(&mut self, out: &mut EngineOutput) -> Option<u32> {
+        let last = self.batch.last()?.seq;
+        let record = Block::WalRecord(core::mem::take(&mut self.batch).into());
+        self.bytes += record.bytes();
+        let addr = BlockAddr { file: self.file(), block: self.next_block };
+        self.next_block += 1;
+        out.changes.push(FileChange::Write(addr, record));
+        Some(last)
+    }
+
+    /// Starts a new segment. Call `flush` first.
+    pub fn rotate(&mut self, file: u32) {
+        self.files.push(file);
+        (self.next_block, self.bytes) = (0, 0);
+    }
+
+    /// Releases the responses that waited for writes up to `seq`.
+    pub fn on_durable(&mut self, seq: u32, out: &mut EngineOutput) {
+        self.unsynced.retain(|_, pending| *pending > seq);
+        let mut at = 0;
+        while let Some((depends_on, ..)) = self.deferred.get(at) {
+            if *depends_on > seq {
+                at += 1;
+            } else if let Some((_, op_id, answer, cost)) = self.deferred.remove(at) {
+                out.responses.push((op_id, answer, cost));
+            }
+        }
+    }
+
+    pub fn truncate_before(&mut self, file: u32, out: &mut Vec<FileChange>) {
+        out.extend(self.files.iter().filter(|it| **it < file).map(|it| FileChange::Remove(*it)));
+        self.files.retain(|it| *it >= file);
+    }
+}

@@ -1,0 +1,69 @@
+//! Garbage collection: at or below the watermark only a key's newest version is kept, unless it is
+//! a tombstone.
+
+use super::key::{decode, seek_key};
+use super::{Mvcc, Task, Timestamp};
+use crate::disk::{Entry, Key, StorageOp};
+
+const MAX_CONCURRENT_SWEEPS: usize = 32;
+const SWEEP_BATCH: u32 = 16;
+
+impl Mvcc {
+    /// Timestamp of the oldest open snapshot or in-flight read.
+    #[must_use]
+    pub fn watermark(&self) -> Timestamp {
+        let reads = self.tasks.values().filter_map(|task| match task {
+            Task::Read(reading) => Some(reading.at),
+            Task::Write(_) | Task::Sweep(_) | Task::Remove(_) => None,
+        });
+        let snapshots = self.snapshots.iter().copied().filter(|_| !self.ignores_snapshots);
+        reads.chain(snapshots).fold(self.now, Timestamp::min)
+    }
+
+    /// Begins to sweep the keys whose writes the watermark has passed.
+    pub(super) fn collect_garbage(&mut self) {
+        self.gc_watermark = self.gc_watermark.max(self.watermark());
+        while let Some((_, key)) = self.written.pop_front_if(|(at, _)| *at <= self.gc_watermark) {
+            self.gc_pending.insert(key, ());
+        }
+        while self.sweeps.len() < MAX_CONCURRENT_SWEEPS {
+            // Round-robin, so that hot keys cannot starve the others.
+            let round = self.gc_pending.range(self.cursor..).chain(self.gc_pending.iter());
+            let Some(key) = round.map(|(key, ())| *key).find(|key| !self.sweeps.contains_key(key))
+            else {
+                return;
+            };
+            self.cursor = key + 1;
+            self.gc_pending.remove(&key);
+            self.sweeps.insert(key, 1);
+            self.enqueue(
+                StorageOp::Scan(seek_key(key, self.gc_watermark), SWEEP_BATCH),
+                Task::Sweep(key),
+            );
+        }
+    }
+
+    /// Removes the garbage among what a sweep has found.
+    pub(super) fn sweep(&mut self, key: Key, entries: &[Entry]) {
+        let version_count = entries.partition_point(|entry| decode(entry).key == key);
+        let is_deleted = version_count > 0 && decode(&entries[0]).len.is_none();
+        // Remove a tombstone last, in a separate sweep, or a crash could resurrect older versions.
+        let kept = usize::from(!is_deleted || version_count > 1);
+        if version_count == SWEEP_BATCH as usize || is_deleted && version_count > 1 {
+            self.gc_pending.insert(key, ());
+        }
+        for entry in entries[..version_count].iter().skip(kept) {
+            *self.sweeps.entry(key).or_default() += 1;
+            self.enqueue(StorageOp::Delete(entry.key), Task::Remove(key));
+        }
+        self.finish_sweep_op(key);
+    }
+
+    pub(super) fn finish_sweep_op(&mut self, key: Key) {
+        let left = self.sweeps.entry(key).or_default();
+        *left -= 1;
+        if *left == 0 {
+            self.sweeps.remove(&key);
+        }
+    }
+}

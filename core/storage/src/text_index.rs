@@ -1,0 +1,73 @@
+//! Lexicographic key index for `CowMap` scans.
+
+use super::item::Key;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+
+/// Pages split at twice this length.
+const PAGE: usize = 128;
+
+/// Sorted, non-empty, copy-on-write pages. May contain keys already removed from the map.
+#[derive(Clone, Debug)]
+pub(super) struct TextIndex(Vec<Rc<Vec<Key>>>);
+
+impl TextIndex {
+    pub(super) fn new(mut keys: Vec<Key>) -> Self {
+        keys.sort_by(|one, other| one.text().cmp(other.text()));
+        Self(keys.chunks(PAGE).map(|page| Rc::new(page.to_vec())).collect())
+    }
+
+    /// Page index and offset of the lower bound of `text`.
+    fn find(&self, text: &str) -> (usize, usize) {
+        let page = self.0.partition_point(|page| page[0].text() <= text).saturating_sub(1);
+        (page, self.0.get(page).map_or(0, |keys| keys.partition_point(|key| key.text() < text)))
+    }
+
+    pub(super) fn add(&mut self, key: &Key) {
+        let (page, at) = self.find(key.text());
+        if self.0.is_empty() {
+            self.0.push(Rc::default());
+        }
+        if self.0[page].get(at) == Some(key) {
+            return;
+        }
+        let keys = Rc::make_mut(&mut self.0[page]);
+        keys.insert(at, key.clone());
+        if keys.len() == 2 * PAGE {
+            let upper = keys.split_off(PAGE);
+            self.0.insert(page + 1, Rc::new(upper));
+        }
+    }
+
+    pub(super) fn iter_from(&self, text: &str) -> impl Iterator<Item = &Key> + use<'_> {
+        let (page, at) = self.find(text);
+        self.0[page..].iter().flat_map(|keys| keys.iter()).skip(at)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{CowMap, Item, Value};
+    use alloc::collections::BTreeSet;
+    use alloc::format;
+    use shardlab_base::Rng;
+
+    #[test]
+    fn text_scan_matches_sorted_set() {
+        let mut rng = Rng::derive(3, 3);
+        let (mut map, mut model) = (CowMap::<Item>::default(), BTreeSet::new());
+        for step in 0..6_000 {
+            let text = format!("k{}", rng.below(1_500));
+            let walked = map.by_text(&text).take(40).map(|item| item.key.text());
+            assert!(walked.eq(model.range(text.clone()..).take(40)), "step {step}");
+            let item = Item::preloaded(&text, Value::Tombstone);
+            model.insert(text.clone());
+            match rng.below(4) {
+                _ if step == 3_000 => map.load([item].into_iter(), |_, _| true),
+                0 => drop((map.remove(&item.key), model.remove(&text))),
+                1 => _ = map.get_or_insert_with(&item.key, || item.clone()),
+                _ => drop(map.put(item)),
+            }
+        }
+    }
+}

@@ -1,0 +1,57 @@
+use shardlab::LABS;
+use shardlab::scenario::parse;
+
+#[test]
+fn excessive_cost_is_rejected_at_parse_time() {
+    for (text, marked) in [
+        (
+            "place a: maglev, 1000 nodes, 5000011 slots\nload 10 keys \"u{n}\"\nend 60s\n\
+             every 5ms from 1s until 40s weight n1 2",
+            "every 5ms from 1s until 40s weight n1 2",
+        ),
+        (
+            "place a: rendezvous, 1000 nodes\nload 1000000 keys \"u{n}\"\nend 60s\n\
+             every 1s from 1s until 40s join n2000",
+            "every 1s from 1s until 40s join n2000",
+        ),
+        (
+            "ring 8 nodes, 64 vnodes, 4 replicas\nload 1000000 keys \"u{n}\"\nend 60s\n\
+             every 1s from 1s until 9s restart n1",
+            "every 1s from 1s until 9s restart n1",
+        ),
+    ] {
+        let (scenario, diagnostics) = parse(LABS, text);
+        assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
+        let diagnostic = &diagnostics[0];
+        assert_eq!(&text[diagnostic.start as usize..diagnostic.end as usize], marked);
+        assert!(
+            !diagnostic.is_warning && diagnostic.message.contains("5,000,000,000"),
+            "{diagnostic:?}"
+        );
+        assert!(scenario.statements.is_empty());
+    }
+    let text = "place a: multiprobe, 9 nodes, 1000 probes\nplace b: multiprobe, 9 nodes, 1000 probes\n\
+                load 1000000 keys \"u{n}\"";
+    let (scenario, diagnostics) = parse(LABS, text);
+    assert!(scenario.loads.is_empty() && diagnostics.len() == 1, "{diagnostics:?}");
+}
+
+#[test]
+fn high_cost_within_limit_is_accepted() {
+    for text in [
+        "place a: rendezvous, 1000 nodes\nload 1000000 keys \"u{n}\"\nat 1s weight n1 2\nat 2s weight n2 3",
+        "place a: maglev, 1000 nodes, 5000011 slots\nload 10 keys \"u{n}\"\nevery 10ms from 1s until 1200ms weight n1 2",
+        "ring 8 nodes, 64 vnodes, 4 copies\nload 1000000 keys \"u{n}\"",
+        "ring 8 nodes, 64 vnodes, 3 replicas\nload 1000000 keys \"u{n}\"\nat 2s restart n1\nat 3s leave n2",
+    ] {
+        assert_eq!(parse(LABS, text).1, [], "{text}");
+    }
+}
+
+#[test]
+fn warns_about_excessive_repetition() {
+    let (_, diagnostics) =
+        parse(LABS, "ring 3 nodes\nend 60s\nevery 1ms from 1s until 60s say \"x\"");
+    assert!(diagnostics.len() == 1 && diagnostics[0].is_warning, "{diagnostics:?}");
+    assert!(diagnostics[0].message.contains("59001 times"), "{diagnostics:?}");
+}

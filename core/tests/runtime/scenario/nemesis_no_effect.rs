@@ -1,0 +1,60 @@
+use shardlab::LABS;
+use shardlab::scenario::parse;
+
+#[test]
+fn warns_about_ineffective_faults() {
+    for (cluster, faults, ineffective) in [
+        ("raft 3 nodes", "crash jump skew", &["jump", "skew"] as &[&str]),
+        ("ring 3 nodes, 2 replicas", "jump skew wipe cut double join leave", &[]),
+        ("ring 3 nodes", "wipe corrupt lie crash", &["wipe", "corrupt", "lie"]),
+        ("raft 2 nodes", "wipe tear", &["wipe"]),
+        ("raft 1 nodes", "wipe cut transfer members", &["wipe", "cut", "transfer", "members"]),
+        ("ring 1 nodes", "one-way double pause", &["one-way", "double"]),
+        ("ring 3 nodes", "leave crash", &["leave"]),
+        ("quorum 3 nodes", "leave crash", &["leave"]),
+        ("raft 3 nodes", "lie slow", &["lie"]),
+        ("raft 3 nodes", "lie crash", &[]),
+        ("raft 3 nodes", "lie mix", &[]),
+        ("raft 3 nodes\nat 9s restart n1", "lie slow", &[]),
+        ("raft 3 nodes\ndisk n1 size 9kB", "lie slow", &[]),
+        ("raft 3 nodes\nnemesis tear", "lie slow", &[]),
+        ("ring 3 nodes", "jump skew", &["jump", "skew"]),
+        ("ring 3 nodes\nat 9s join n4", "jump", &[]),
+        ("ring 3 nodes", "jump join", &[]),
+        ("quorum 3 nodes\ntraffic c: 5/s, 50% get 50% put", "skew", &["skew"]),
+        ("quorum 3 nodes\ntraffic c: 5/s, 50% get 50% delete", "skew", &[]),
+        ("quorum 3 nodes\nat 1s c1: delete x", "skew", &[]),
+        ("ring 3 nodes", "leave mix", &[]),
+        ("raft a: 3 nodes\nring b: 3 nodes, 2 replicas", "jump wipe", &[]),
+        ("quorum 3 nodes, 3 replicas, write 2\nat 1s c1: delete x", "jump wipe", &[]),
+    ] {
+        let text = format!("{cluster}\nnemesis {faults}, until 9s\nend 20s\n");
+        let (_, diagnostics) = parse(LABS, &text);
+        let marked: Vec<&str> =
+            diagnostics.iter().map(|it| &text[it.start as usize..it.end as usize]).collect();
+        assert_eq!(marked, ineffective, "{text}: {diagnostics:?}");
+        assert!(diagnostics.iter().all(|diagnostic| diagnostic.is_warning));
+    }
+    let (_, diagnostics) =
+        parse(LABS, "ids a: ulid, 2 nodes, 10/s each, 9 ids\nnemesis jump, until 9s\nend 20s\n");
+    assert!(diagnostics.len() == 1 && diagnostics[0].is_warning, "{diagnostics:?}");
+    assert!(diagnostics[0].message.starts_with("Nothing happens"), "{diagnostics:?}");
+}
+
+#[test]
+fn ineffective_faults_expand_to_nothing() {
+    for (cluster, fault) in [
+        ("ring 3 nodes", "wipe"),
+        ("ring 3 nodes", "leave"),
+        ("quorum 3 nodes", "leave"),
+        ("raft 1 nodes", "cut"),
+        ("ring 1 nodes", "double"),
+    ] {
+        for seed in 1..20 {
+            let text = format!("seed {seed}\n{cluster}\nnemesis {fault}, every 200ms\nend 30s\n");
+            let out = shardlab::scenario::nemesis::expand_source(LABS, &text)
+                .expect("there is a nemesis");
+            assert!(!out.lines().any(|line| line.starts_with("at ")), "{out}");
+        }
+    }
+}

@@ -1,0 +1,62 @@
+use shardlab::LABS;
+use shardlab::scenario::parse;
+
+#[test]
+fn ineffective_statements_are_diagnosed() {
+    for (text, marked, is_warning) in [
+        ("raft 3 nodes\nat 1s weight n1 2", "weight n1 2", true),
+        ("quorum 3 nodes\nat 1s weight n1 2", "weight n1 2", true),
+        ("place jump, 3 nodes\nat 1s weight n1 2", "weight n1 2", true),
+        ("ring 3 nodes\nat 1s split \"m\"", "split \"m\"", true),
+        ("raft 3 nodes\nat 1s merge \"m\"", "merge \"m\"", true),
+        ("ring 3 nodes\nat 1s move k to n1", "move k to n1", true),
+        ("ring 3 nodes\nat 1s explain user = 17", "explain user = 17", true),
+        ("raft 3 nodes\nbug early-ack", "early-ack", true),
+        ("raft a: 3 nodes\nrange b: 3 nodes\na: split m", "a: split m", true),
+        ("raft a: 3 nodes\nquorum b: 3 nodes\nat 1s repair a.n1", "repair a.n1", true),
+        ("ring 3 nodes\nquiet z", "z", false),
+        ("ring a: 3 nodes\nring b: 3 nodes\ntraffic on z, 5/s", "z", false),
+        ("range a: 3 nodes\nrange b: 3 nodes\nz: split m", "z", false),
+        ("shards 4 shards, split-load 50/s", "split-load", true),
+        ("transfers 3 shards, two-phase, saga", "saga", true),
+        ("shards 3 machines\nat 1s c1: put x 1\nat 2s crash g1", "crash g1", true),
+        ("ids ulid\nat 1s split m", "split m", true),
+        ("ids i: ulid\nrange b: 3 nodes\ni: split m", "i: split m", true),
+        ("ids ulid\ntraffic 5/s", "traffic 5/s", true),
+        ("ids ulid\nload 9 keys", "load 9 keys", true),
+        ("ids ulid\nat 1s c1: put x 1", "put x 1", true),
+        ("engine lsm\nload 9 keys", "load 9 keys", true),
+        ("place directory, 3 nodes\nload 9 keys \"user:{n}\"", "\"user:{n}\"", true),
+        ("database a: serializable, x = 10\ntraffic 5/s", "traffic 5/s", true),
+    ] {
+        let (_, diagnostics) = parse(LABS, text);
+        let found: Vec<_> = diagnostics
+            .iter()
+            .map(|diagnostic| {
+                (&text[diagnostic.start as usize..diagnostic.end as usize], diagnostic.is_warning)
+            })
+            .collect();
+        assert!(found.len() == 1 && found[0].1 == is_warning, "{text}: {diagnostics:?}");
+        assert!(found[0].0.ends_with(marked), "{text}: {diagnostics:?}");
+    }
+    for text in [
+        "ring 3 nodes\nat 1s weight n1 2",
+        "place a: jump, 3 nodes\nplace b: ring, 3 nodes\nat 1s weight n1 2",
+        "range 3 nodes\nat 1s split \"m\"",
+        "place slots, 3 nodes\nat 1s move k to n1",
+        "ring 3 nodes\nbug early-ack",
+        "shards 3 machines, split-load 50/s, 2 regions",
+        "transfers 3 shards, saga, 4 clients",
+        "shards 3 machines\nat 1s g1: put x 1\nat 2s crash g1",
+        "shards 3 machines\ntraffic g: 5/s, 2 clients\nat 2s crash g1",
+        "place directory, 3 nodes\nload 9 keys \"t{n}:user\"",
+        "place directory, 3 nodes\nload 9 keys \"a:{n}\"\nload 9 keys \"b:{n}\"",
+        "ring 3 nodes\ntraffic z: 5/s\nat 1s quiet z",
+        "raft a: 3 nodes\nrange b: 3 nodes\nsplit m",
+        "ids i: ulid\nraft b: 3 nodes\nload 9 keys\ntraffic 5/s\nat 1s c1: get x",
+        "place jump, 3 nodes\nload 9 keys",
+    ] {
+        let (_, diagnostics) = parse(LABS, text);
+        assert!(diagnostics.is_empty(), "{text}: {diagnostics:?}");
+    }
+}

@@ -1,0 +1,87 @@
+use shardlab::LABS;
+use shardlab::scenario::keywords::{metrics, statement_keywords};
+use shardlab::scenario::parse;
+use shardlab::scenario::reference::*;
+
+/// Each example must parse after one of these or after a lab's own example.
+const PREAMBLES: [&str; 10] = [
+    "",
+    "ring 5 nodes\ntraffic c: 10/s, 100% get\nload 100 keys \"k{n}\"\nat 1s crash n2\n",
+    "raft 5 nodes, 1 learner\ntraffic c: 10/s, 100% get\n",
+    "range 3 nodes, split at \"c\" \"m\"\n",
+    "layered 4 nodes, region by eu us, user hash 4\n",
+    "table users: id 8B, name 40B, avatar 30kB\n",
+    "ids a: ulid, 2 nodes, 10/s each, 100 ids\n",
+    "directory 3 nodes\nload 10 keys \"{tenant}:{n}\"\n",
+    "quorum 5 nodes, 3 replicas\n",
+    "shards 5 machines, 3 regions, balance apart\n",
+];
+
+#[test]
+fn search_matches_keyword_description_and_section() {
+    let search = |query: &str| -> Vec<&str> {
+        search_reference(LABS, query)
+            .into_iter()
+            .flat_map(|item| item.entries)
+            .map(|item| item.keyword)
+            .collect()
+    };
+    assert!(search("LEASE ").contains(&"lease"));
+    assert_eq!(search("without a word"), ["crash"]);
+    assert!(search("laws").contains(&"durable"));
+    assert!(search("no such word at all").is_empty());
+    assert_eq!(
+        search("").len(),
+        reference(LABS).iter().map(|item| item.entries.len()).sum::<usize>()
+    );
+}
+
+#[test]
+fn percentiles_document_their_error() {
+    let meaning = |word: &str| {
+        let mut all = reference(LABS).into_iter().flat_map(|item| item.entries);
+        all.rfind(|item| item.keyword == word).expect("a measure").description
+    };
+    for (word, plain) in metrics(LABS) {
+        let is_bucketed =
+            word.split('-').any(|part| matches!(part, "p50" | "p99" | "p999" | "max"));
+        assert_eq!(meaning(word).ends_with("up to 3.1 % too long"), is_bucketed, "{word}");
+        assert!(!is_bucketed || meaning(word).starts_with(plain), "{word}");
+    }
+}
+
+#[test]
+fn every_command_is_listed_once() {
+    let sections = reference(LABS);
+    let statements = sections.iter().take_while(|section| section.title != "What clients do");
+    let commands = sections.iter().filter(|it| it.title == "What one kind of cluster understands");
+    let mut listed =
+        Vec::from_iter(statements.chain(commands).flat_map(|it| &it.entries).map(|it| it.keyword));
+    let mut expected = Vec::from_iter(statement_keywords(LABS).map(|(word, _)| word));
+    listed.sort_unstable();
+    expected.sort_unstable();
+    expected.dedup();
+    assert_eq!(listed, expected);
+}
+
+#[test]
+fn every_example_parses() {
+    let mut invalid_examples = Vec::new();
+    for section in reference(LABS) {
+        for entry in section.entries {
+            assert!(!entry.description.is_empty(), "{}", entry.keyword);
+            assert!(entry.line.contains(entry.keyword), "{}: {}", entry.keyword, entry.line);
+            let first_diagnostic = |preamble: &&str| {
+                let diagnostics = parse(LABS, &format!("{preamble}{}\n", entry.line)).1;
+                diagnostics.into_iter().next().map(|item| item.message)
+            };
+            let examples = LABS.keywords(|lab| lab.examples).map(|(_, line)| format!("{line}\n"));
+            let mut all: Vec<_> = PREAMBLES.iter().map(first_diagnostic).collect();
+            all.extend(examples.map(|preamble| first_diagnostic(&preamble.as_str())));
+            if all.iter().all(Option::is_some) {
+                invalid_examples.push((entry.line, all));
+            }
+        }
+    }
+    assert!(invalid_examples.is_empty(), "{invalid_examples:#?}");
+}

@@ -1,0 +1,78 @@
+//! Admin commands that cannot run are rejected, or report what they wait for.
+
+use super::*;
+
+#[test]
+fn last_voter_leave_is_rejected_once() {
+    let session = run_to_end("raft 1 node\nend 5s\nat 2s leave n1\n");
+    let notes = session.lanes().notes;
+    let messages: Vec<_> = notes.iter().filter(|mark| mark.text.contains("nobody would")).collect();
+    assert_eq!(messages.len(), 1, "{notes:?}");
+    assert_eq!(messages[0].text, "n1 does not do it: nobody would be left to vote");
+}
+
+#[test]
+fn each_invalid_command_is_rejected() {
+    let text = "raft 3 nodes, 1 learner\nend 5s\nat 2s transfer leader to n4\nat 3s transfer leader to n4\n";
+    let notes = run_to_end(text).lanes().notes;
+    let messages = notes.iter().filter(|mark| mark.text.contains("that node has no vote"));
+    assert_eq!(messages.count(), 2, "{notes:?}");
+}
+
+#[test]
+fn fixed_membership_labs_warn_on_join_and_leave() {
+    for (text, expect_warning) in [
+        ("quorum 3 nodes\nat 1s leave n2\n", true),
+        ("quorum q: 3 nodes\nring r: 3 nodes\nat 1s leave r.n2\n", false),
+        ("quorum q: 3 nodes\nring r: 3 nodes\nat 1s leave q.n2\n", true),
+        ("quorum q: 3 nodes\nring r: 3 nodes\nat 1s leave n2\n", false),
+        ("ids ulid, 2 nodes\nat 1s join n3\n", true),
+        ("raft 3 nodes\nat 1s leave n2\n", false),
+    ] {
+        let session = run_to_end(&format!("end 2s\n{text}"));
+        let warned =
+            session.diagnostics().iter().any(|it| it.message.contains("neither come nor go"));
+        assert_eq!(warned, expect_warning, "{text}");
+    }
+    let may_leave = |text: &str| -> Vec<String> {
+        let nodes = run_to_end(text).snapshot().nodes;
+        nodes.into_iter().filter(|node| node.may_leave).map(|node| node.name).collect()
+    };
+    assert_eq!(may_leave("end 1s\nring 2 nodes\n"), ["n1", "n2"]);
+    assert!(may_leave("end 1s\nquorum 3 nodes\n").is_empty());
+}
+
+#[test]
+fn leave_waits_for_crashed_node() {
+    let text = "ring 3 nodes\nload 60 keys\nend 12s\nat 1s crash n2\nat 2s leave n2\nat 8s restart n2\n\
+                expect leaves = 1\nexpect lost = 0\n";
+    let mut session = run_to_end(text);
+    assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
+    session.seek(Time(7_500_000));
+    let nodes = session.snapshot().nodes;
+    let controller = nodes.iter().find(|node| node.name == "controller").expect("it has one");
+    let next = controller.state.iter().find(|(label, _)| label == "Next");
+    assert_eq!(next.map(|(_, value)| &**value), Some("n2 leaves (waits for n2)"));
+    // With replication, other replicas supply the data.
+    let replicated =
+        text.replace("ring 3 nodes", "ring 4 nodes, 2 replicas").replace("at 8s restart n2\n", "");
+    let verdicts = run_to_end(&replicated).verdicts();
+    assert!(verdicts.iter().all(|verdict| verdict.holds == Some(true)), "{verdicts:?}");
+}
+
+#[test]
+fn move_treats_number_as_shard_id() {
+    let moved = |target: &str| {
+        let text =
+            format!("shards 3 machines, 2 groups, 4 shards\nend 3s\nat 2s move {target} to g2\n");
+        let session = run_to_end(&text);
+        let all = session.events(0, session.seq_after(session.end()));
+        all.into_iter()
+            .find_map(|event| event.text.split_once(" is laid on").map(|it| String::from(it.0)))
+    };
+    let [by_number, by_name] = [moved("0"), moved("s0")];
+    assert!(by_number.as_ref().is_some_and(|message| message.ends_with("s0")), "{by_number:?}");
+    assert_eq!(by_number, by_name);
+    // Anything else is a key.
+    assert_ne!(moved("\"user:7\""), None);
+}

@@ -1,0 +1,59 @@
+use shardlab::LABS;
+use shardlab::session::{PeriodStats, Session, Time};
+
+const TEXT: &str = "\
+end      6s
+raft     a: 3 nodes
+load     50 keys \"user:{n}\"
+traffic  c: 200/s, 50% get 50% put, 4 clients
+at 3s    slow n1 n2 n3 20x
+";
+
+fn run_with_series(text: &str) -> Session {
+    let mut session = Session::open(LABS, text);
+    assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
+    while !session.compute(100_000) {}
+    while !session.update_time_series(100_000) {}
+    session
+}
+
+#[test]
+fn before_and_after_sum_to_whole_run() {
+    let session = run_with_series(TEXT);
+    let whole = &session.before_after(Time::ZERO, Time::ZERO)[0];
+    assert_eq!(whole.before, PeriodStats::default());
+    assert!(whole.after.completed > 800);
+    let metric_value = |name: &str| {
+        let final_metrics = session.final_metrics();
+        final_metrics.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
+    };
+    let times = whole.after.percentiles.unwrap_or_default().map(|it| it.0 as i64);
+    assert_eq!(times, [metric_value("p50"), metric_value("p99"), metric_value("p999")]);
+    assert_eq!(whole.after.mean.0 as i64, metric_value("latency"));
+    for at in [1, 1_234_567, 3_000_000, 5_999_999] {
+        let both = &session.before_after(Time::ZERO, Time(at))[0];
+        let sum = |field: fn(&PeriodStats) -> u64| field(&both.before) + field(&both.after);
+        assert_eq!(sum(|it| it.completed), whole.after.completed);
+        assert_eq!(sum(|it| it.failed), whole.after.failed);
+        assert_eq!(sum(|it| it.duration.0), whole.after.duration.0);
+    }
+}
+
+#[test]
+fn warm_up_can_be_excluded() {
+    let session = run_with_series(TEXT);
+    let p99 = |from| {
+        session.before_after(Time(from), Time(3_000_000))[0]
+            .before
+            .percentiles
+            .map_or(0, |it| it[1].0)
+    };
+    assert!(p99(1_500_000) > 0 && p99(1_500_000) * 2 < p99(0));
+}
+
+#[test]
+fn slowdown_shows_after_split_point() {
+    let both = &run_with_series(TEXT).before_after(Time::ZERO, Time(3_000_000))[0];
+    let median = |half: &PeriodStats| half.percentiles.map_or(0, |times| times[0].0);
+    assert!(median(&both.after) > median(&both.before) * 3, "{both:?}");
+}

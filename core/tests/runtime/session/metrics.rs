@@ -1,0 +1,389 @@
+//! Regression tests for metric definitions.
+
+use super::pitfalls::verdicts;
+use super::run_to_end;
+use shardlab::LABS;
+use shardlab::base::Time;
+use shardlab::scenario::Edit;
+use shardlab::session::Session;
+
+fn assert_holds(text: &str) {
+    for verdict in verdicts(text) {
+        assert_eq!(verdict.holds, Some(true), "{text}\n{verdict:?}");
+    }
+}
+
+#[test]
+fn concurrent_reads_are_fully_attributed() {
+    // About 200 reads are always in flight, including at the end of the run.
+    assert_holds(
+        "seed 1\nend 4s\nnetwork latency 100ms\nring a: 3 nodes\nload 300 keys \"u{n}\"\n\
+         traffic c: 1000/s, 100% get, keys uniform, 1 clients\nexpect messages per read in 2..2.15\n",
+    );
+}
+
+#[test]
+fn unavailable_time_is_per_key() {
+    // Some node is down from 1 s to 5 s, but each only for about two seconds.
+    assert_holds(
+        "seed 1\nend 8s\nring 3 nodes\nload 300 keys \"u{n}\"\nat 1s crash n1\nat 2900ms crash n2\n\
+         at 3s restart n1\nat 5s restart n2\nexpect unavailable-time in 2s..2500ms\n",
+    );
+}
+
+#[test]
+fn empty_node_counts_towards_balance() {
+    let list = "list a: 3 nodes, eu on n1, us on n2, ap on n3\nload 300 keys \"eu:{n}\"\n";
+    assert_holds(&format!("end 2s\n{list}expect balance = 3\nexpect spread > 1\n"));
+    // A node that has left does not count.
+    assert_holds(
+        "end 9s\nring 3 nodes\nload 900 keys \"u{n}\"\nat 1s leave n3\nexpect balance < 1.5\n",
+    );
+}
+
+#[test]
+fn unweighted_strategies_ignore_weights() {
+    for strategy in ["jump", "anchor", "multiprobe", "modulo", "bounded"] {
+        assert_holds(&format!(
+            "place a: {strategy}, 4 nodes\nload 20000 keys \"u{{n}}\"\nat 1s weight n1 3\n\
+             expect moved = 0\nexpect expected-moved = 0\nexpect balance < 1.3\n"
+        ));
+    }
+    assert_holds(
+        "place a: rendezvous, 4 nodes\nload 20000 keys \"u{n}\"\nat 1s weight n1 3\n\
+         expect moved in 23%..27%\nexpect expected-moved = 25%\nexpect balance < 1.1\n",
+    );
+}
+
+#[test]
+fn range_placement_has_no_expected_movement() {
+    let text = "place a: range, 4 nodes\nload 5000 keys \"u{n}\"\nat 1s join n5\n";
+    let all = super::run_to_end(text).final_metrics();
+    assert!(all.iter().any(|it| it.name == "moved" && it.value > 0));
+    assert!(all.iter().all(|it| it.name != "expected-moved"));
+}
+
+#[test]
+fn expected_movement_matches_actual() {
+    for (strategy, changes) in [
+        ("jump, 5 nodes", "at 1s leave n2\nat 2s leave n5"),
+        ("cassandra, 4 nodes", "at 1s join n5"),
+        ("skeleton, 12 nodes", "at 1s leave n2"),
+        ("anchor, 4 nodes", "at 1s join n5 n6 n7 n8\nat 2s join n9"),
+        ("modulo, 4 nodes", "at 1s join n5"),
+        ("rendezvous, 4 nodes", "at 1s leave n2"),
+    ] {
+        let text = format!(
+            "place a: {strategy}\nload 50000 keys \"u{{n}}\"\n{changes}\nexpect moved = 0\n"
+        );
+        let session = super::run_to_end(&text);
+        let metric_value = |name: &str| {
+            let all = session.final_metrics();
+            let found = all.iter().find(|metric| metric.name == name);
+            found.map_or(0, |metric| metric.value)
+        };
+        let (moved, expected) = (metric_value("moved"), metric_value("expected-moved"));
+        let error = (moved - expected).abs();
+        assert!(moved > 0 && error < 15_000, "{strategy}: {moved} beside {expected}");
+    }
+}
+
+#[test]
+fn single_partition_query_has_local_fan_out() {
+    assert_holds(
+        "place a: layered, 8 nodes, region by eu us, user hash 2\nload 3000 keys \"eu:{n6}\"\n\
+         expect fan-out in 1..2\n",
+    );
+}
+
+#[test]
+fn salting_makes_time_queries_scatter() {
+    assert_holds(
+        "seed 1\nplace plain: range, 4 nodes, split at \"2026-03\" \"2026-06\" \"2026-09\"\n\
+         place salted: range, 4 nodes, split at \"4\" \"8\" \"c\"\nplace tenants: range, 4 nodes\n\
+         load plain: 9000 keys \"{time}\"\nload salted: 9000 keys \"{r}:{time}\"\nload tenants: 9000 keys \"{tenant}:{n6}\"\n\
+         expect fan-out(plain) < 1.2\nexpect fan-out(salted) > 3.9\nexpect fan-out(tenants) < 1.5\n",
+    );
+}
+
+#[test]
+fn distinct_key_count_is_exact() {
+    assert_holds(
+        "place a: ring, 4 nodes\nload 30000 keys \"u{n}\"\nload these ann ann ann bob\n\
+         expect distinct = 30002\nexpect hottest in 90ppm..110ppm\n",
+    );
+}
+
+#[test]
+fn leaves_touched_ignores_partial_window() {
+    let ids = |count: u32| {
+        format!(
+            "seed 1\nids uuidv4, 1 node, 2000/s each, {count} ids, page 10\nexpect leaves-touched in 130..160\n"
+        )
+    };
+    assert_holds(&ids(1_000));
+    assert_holds(&ids(1_001));
+}
+
+#[test]
+fn latency_series_excludes_failures() {
+    let text = "seed 1\nend 12s\nnetwork latency 10ms\nring a: 2 nodes, 64 vnodes\nload 300 keys \"user:{n}\"\n\
+                traffic c: 200/s, 100% get, keys uniform, 10 clients\nat 4s crash n1\n";
+    let mut session = Session::open(LABS, text);
+    while !session.compute(10_000) {}
+    let values = session.series("latency(a)").map(|it| it.values).unwrap_or_default();
+    let late: Vec<f64> = values.into_iter().skip(120).filter(|it| *it > 0.0).collect();
+    assert!(late.len() > 50, "{late:?}");
+    assert!(late.iter().all(|it| *it >= 19.9), "half of the requests fail: {late:?}");
+}
+
+#[test]
+fn percentiles_of_equal_latencies_are_exact() {
+    assert_holds(
+        "end 4s\nnetwork latency 10ms\nring 3 nodes\nload 300 keys \"u{n}\"\n\
+         traffic c: 100/s, 100% get, keys uniform, 4 clients\nexpect p99 < 20200us\nexpect p50 < 20200us\n",
+    );
+}
+
+/// Runs `text` on 5,000 rows, 22% of which belong to the tenant `large`.
+fn with_tenant(large: &str, text: &str) -> Session {
+    let row = |at: u32| match at % 100 < 22 {
+        true => format!("{large}\n"),
+        false => format!("m{:03}\n", at * 7 % 499),
+    };
+    let rows: String = (0..5_000).map(row).collect();
+    let mut session =
+        Session::open(LABS, &format!("load file \"t.csv\" column \"tenant\"\n{text}"));
+    session.add_file("t.csv", format!("tenant\n{rows}").as_bytes());
+    while !session.compute(10_000) {}
+    session
+}
+
+#[test]
+fn bounded_load_keeps_tenant_together() {
+    // The lower bound is 22% times the node count.
+    for (change, min) in [("", "1.76"), ("at 1s join n9", "1.98"), ("at 1s leave n1", "1.54")] {
+        let text = format!("place bounded, 8 nodes\n{change}\nexpect balance in {min}..2.05\n");
+        let session = with_tenant("acme", &text);
+        assert!(session.holds(), "{change}: {:?}", session.verdicts());
+    }
+}
+
+#[test]
+fn joining_node_gets_fair_share_despite_large_tenant() {
+    for strategy in ["range", "directory"] {
+        for large in ["acme", "m250x", "zeta"] {
+            let text =
+                format!("place {strategy}, 8 nodes\nat 1s join n9\nexpect share(n9) in 7%..13%\n");
+            let session = with_tenant(large, &text);
+            assert!(session.holds(), "{strategy} {large}: {:?}", session.verdicts());
+        }
+    }
+}
+
+#[test]
+fn bounded_ring_reports_actual_owner() {
+    let keys: Vec<String> = (0..40).map(|at| format!("k{at}")).collect();
+    let text = format!("place a: bounded, 4 nodes, 1 vnodes\nload these {}\n", keys.join(" "));
+    let mut session = run_to_end(&text);
+    session.seek(session.end());
+    for node in ["n1", "n2", "n3", "n4"] {
+        let named = keys.iter().filter(|key| session.locate_key(key)[0].owner == node).count();
+        assert_holds(&format!("{text}expect keys({node}) = {named}\n"));
+    }
+}
+
+#[test]
+fn moved_agrees_between_simulation_and_analysis() {
+    assert_holds(
+        "end 9s\nring a: 4 nodes, 64 vnodes\nplace b: ring, 4 nodes, 64 vnodes\nload 1000 keys \"u{n}\"\n\
+         at 1s join n5\nat 5s leave n5\nexpect moved(a) = moved(b)\nexpect moved(a) > 25%\n",
+    );
+}
+
+#[test]
+fn moved_bytes_counts_only_relocated_replicas() {
+    // A third of the keys move one of three replicas: a ninth of the 3 MB stored.
+    assert_holds(
+        "end 9s\nring 8 nodes, 150 vnodes, 3 replicas\nload 1000 keys \"u{n}\", values 1kB\nat 1s join n9\n\
+         expect moved in 28%..39%\nexpect moved-bytes in 280kB..400kB\n",
+    );
+}
+
+#[test]
+fn analysis_verdict_waits_for_change() {
+    let text = "place jump, 3 nodes\nload 100 keys \"k{n}\"\nat 1s join n4\nexpect moved > 0\n";
+    let verdict = &verdicts(text)[0];
+    assert!(verdict.holds == Some(true) && verdict.at >= Some(Time(1_000_000)), "{verdict:?}");
+}
+
+#[test]
+fn strategy_comparison_keeps_topology_change() {
+    let mut session = Session::open(
+        LABS,
+        "place a: jump, 8 nodes\nload 900 keys \"k{n}\"\nat 1s join n9\nexpect moved > 5%\n",
+    );
+    let all = ["x: ring, 8 nodes", "y: modulo, 8 nodes"].map(String::from);
+    session.rewrite(&Edit::Clusters("place", all.into()));
+    assert!(session.text().contains("expect moved > 5%"), "{}", session.text());
+    assert_holds(&format!("{}expect moved(x) > 5%\nexpect moved(y) > 80%\n", session.text()));
+}
+
+#[test]
+fn series_stay_with_their_cluster_after_edit() {
+    let text = "end 4s\nnetwork latency 1ms\nring base: 3 nodes\nring slow: 3 nodes\nload 99 keys \"u{n}\"\n\
+                traffic c: 100/s\n";
+    let mut session = run_to_end(text);
+    let before = session.series("latency(base)");
+    session.edit(&format!("{text}at 1s node slow.n1 message 9ms\n"));
+    while !session.compute(10_000) {}
+    assert!(before.is_some() && session.series("latency(base)") == before);
+    assert_ne!(session.series("latency(slow)").map(|it| it.values), before.map(|it| it.values));
+}
+
+#[test]
+fn slow_node_gets_badge() {
+    let mut session =
+        run_to_end("end 3s\nring 3 nodes\nnode message 300us\nat 1s node n2 message 3ms\n");
+    for (at, expected) in [(500_000, &[][..]), (2_000_000, &["n2 slow 10×"])] {
+        session.seek(Time(at));
+        let degraded =
+            session.snapshot().nodes.into_iter().filter(|node| !node.fault_labels.is_empty());
+        let badges: Vec<String> =
+            degraded.map(|it| format!("{} {}", it.name, it.fault_labels.concat())).collect();
+        assert_eq!(badges, expected);
+    }
+}
+
+#[test]
+fn crashed_replica_shows_disk_contents() {
+    let mut session = run_to_end("end 3s\nraft 3 nodes\nat 1s c1: put x 1\nat 2s crash n1\n");
+    session.seek(session.end());
+    let state = session.snapshot().nodes.swap_remove(0).state;
+    assert!(state[0].1.ends_with(" entries") && !state[0].1.starts_with('0'), "{state:?}");
+}
+
+#[test]
+fn early_crash_and_misplaced_count_are_diagnosed() {
+    let warnings =
+        run_to_end("ring 3 nodes\nend 5s\nat 1s crash n4\nat 2s join n4\n").runtime_warnings();
+    assert!(
+        warnings[0].line == 3 && warnings[0].message.contains("not joined yet"),
+        "{warnings:?}"
+    );
+    let diagnostics = Session::open(LABS, "ring 3 nodes, replicas 3\n").diagnostics();
+    assert_eq!(diagnostics[0].message, "The number comes first: 3 replicas.");
+}
+
+#[test]
+fn range_splits_before_trailing_large_key() {
+    assert_holds(
+        "place range, 1 nodes\nload these a b c d e z z z z z z\nat 1s join n2\nexpect keys(n2) = 5\n",
+    );
+}
+
+#[test]
+fn heavily_weighted_node_with_few_keys_is_not_empty() {
+    assert_holds(
+        "place range, 1 nodes\nload these a\nat 1s weight n1 10\nat 2s join n2\nexpect balance = 2\n",
+    );
+}
+
+fn formatted_metric(session: &Session, name: &str) -> String {
+    let found = session.final_metrics().into_iter().find(|it| it.name == name);
+    found.map(|it| it.formatted).unwrap_or_default()
+}
+
+#[test]
+fn overdue_operations_reduce_availability() {
+    for (store, fault) in [("ring", "crash"), ("raft", "pause")] {
+        let text = format!(
+            "seed 1\nend 6s\n{store} 3 nodes\nat 1s traffic c: 100/s, keys uniform of 9, 50 clients\n"
+        );
+        assert_holds(&format!("{text}expect available = 100%\n"));
+        assert_holds(&format!("{text}at 5100ms {fault} n1 n2 n3\nexpect available < 95%\n"));
+    }
+}
+
+#[test]
+fn queued_operations_reduce_availability() {
+    let store =
+        "raft 3 nodes, deadline 60s\ntraffic c: 100/s, 100% put, keys uniform of 100, 10 clients";
+    assert_holds(&format!(
+        "end 10s\n{store}\nat 5s crash n1 n2 n3\nexpect available in 45%..55%\n"
+    ));
+}
+
+#[test]
+fn throughput_counts_from_the_first_request() {
+    assert_holds("end 8s\nring 3 nodes\nat 4s traffic c: 200/s\nexpect throughput in 180..220\n");
+}
+
+#[test]
+fn small_percentage_does_not_round_to_zero() {
+    let session = run_to_end("place ring, 4 nodes\nload 50000 keys \"u{n}\"\n");
+    assert_eq!(formatted_metric(&session, "hottest"), "0.002 %");
+}
+
+#[test]
+fn empty_placement_is_untested() {
+    let session = run_to_end("place ring, 8 nodes\nexpect balance < 1.2\nexpect moved < 20%\n");
+    assert!(
+        session.verdicts().iter().all(shardlab::session::Verdict::is_untested),
+        "{:?}",
+        session.verdicts()
+    );
+}
+
+#[test]
+fn large_load_is_sampled_with_warning() {
+    let (scenario, diagnostics) =
+        shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 40000000 keys\n");
+    assert!(matches!(&diagnostics[..], [one] if one.is_warning), "{diagnostics:?}");
+    let message = scenario.sampling_notice().expect("it is one");
+    assert!(
+        message.contains("1,000,000 keys stand for 40,000,000")
+            && message == diagnostics[0].message
+    );
+    assert_eq!(
+        shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 1000000 keys\n")
+            .0
+            .sampling_notice(),
+        None
+    );
+}
+
+#[test]
+fn only_node_with_message_cost_gets_badge() {
+    let mut session = run_to_end("end 3s\nring 3 nodes\nat 1s node n2 message 20ms\n");
+    session.seek(session.end());
+    let badges: Vec<String> =
+        session.snapshot().nodes.iter().map(|it| it.fault_labels.concat()).collect();
+    assert_eq!(badges, ["", "", "20ms a message", ""], "the controller and three nodes");
+}
+
+#[test]
+fn leader_alias_works_with_multiple_groups() {
+    for store in ["shards 5 machines, 3 groups, 10 shards", "transfers 2 clients, 3 replicas"] {
+        let mut session = run_to_end(&format!("end 2s\n{store}\nat 1500ms crash leader\n"));
+        assert_eq!(
+            (session.diagnostics(), session.runtime_warnings()),
+            (Vec::new(), Vec::new()),
+            "{store}"
+        );
+        session.seek(Time(1_499_000));
+        let world = &session.view().world;
+        let leadership = |node: u32| {
+            world.machine(shardlab::base::NodeId(node)).and_then(|process| process.leader_term())
+        };
+        let before: Vec<Option<u32>> = (0..world.len() as u32).map(leadership).collect();
+        session.seek(session.end());
+        let nodes = session.snapshot().nodes;
+        let down = nodes
+            .iter()
+            .zip(&before)
+            .filter(|(node, _)| node.power == shardlab::sim::PowerState::Down);
+        let down: Vec<_> = down.map(|(_, leadership)| *leadership).collect();
+        assert_eq!(down, [before.iter().flatten().max().copied()], "{store}");
+    }
+}

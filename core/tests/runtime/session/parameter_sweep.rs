@@ -1,0 +1,56 @@
+use shardlab::LABS;
+use shardlab::session::Session;
+use shardlab::session::key_source::Files;
+use shardlab::session::sweep::*;
+use std::rc::Rc;
+
+const TEXT: &str = "\
+end      3s
+ring     a: 4 nodes
+traffic  c: 100/s, 100% put
+vary     rate 50/s 200/s
+";
+
+fn run_sweep(mut sweep: ParameterSweep) -> Vec<SweepPoint> {
+    let mut runs = Vec::new();
+    while !sweep.is_done() {
+        runs.extend(sweep.step(500));
+    }
+    runs
+}
+
+fn metric_value(run: &SweepPoint, name: &str) -> i64 {
+    run.metrics
+        .iter()
+        .find(|metric| metric.name == name)
+        .map_or(-1, |metric| metric.value / 1_000_000)
+}
+
+#[test]
+fn sweep_runs_once_per_value() {
+    let runs = run_sweep(ParameterSweep::new(LABS, TEXT));
+    assert_eq!(runs.iter().map(|it| it.amount).collect::<Vec<_>>(), [Some(50.0), Some(200.0)]);
+    let operations = |at: usize| metric_value(&runs[at], "operations");
+    assert!(operations(0) > 100 && operations(1) > 3 * operations(0));
+}
+
+#[test]
+fn every_variant_loads_attached_file() {
+    let text = "place ring, 4 nodes\nload file \"t.csv\" column \"id\"\nvary nodes 2 4\n";
+    let mut files = Files::new();
+    files.insert("t.csv".into(), b"id\na\nb\nc\n"[..].into());
+    let files = Rc::new(files);
+    for sweep in [ParameterSweep::new(LABS, text), ParameterSweep::seeds(LABS, text, 2)] {
+        let runs = run_sweep(sweep.with_files(files.clone()));
+        assert_eq!(runs.iter().map(|it| metric_value(it, "keys")).collect::<Vec<_>>(), [3, 3]);
+    }
+}
+
+#[test]
+fn first_seed_matches_original_scenario() {
+    let runs = run_sweep(ParameterSweep::seeds(LABS, TEXT, 3));
+    assert_eq!(runs.len(), 3);
+    let mut session = Session::open(LABS, TEXT);
+    while !session.compute(10_000) {}
+    assert_eq!(runs[0].metrics, session.final_metrics());
+}

@@ -1,0 +1,402 @@
+//! Pitfalls for first-time scenario authors.
+
+use super::run_to_end;
+use shardlab::LABS;
+use shardlab::client::metrics::is_read_metric;
+use shardlab::scenario::keywords::metrics;
+use shardlab::session::Verdict;
+use shardlab::session::fact::VerdictBasis;
+
+pub(super) fn verdicts(text: &str) -> Vec<Verdict> {
+    run_to_end(text).verdicts()
+}
+
+#[test]
+fn client_invariants_are_untested_if_no_node_is_reached() {
+    for (cluster, events, tested) in [
+        ("raft 3 nodes", "at 500ms crash n1 n2 n3", false),
+        ("ring 3 nodes", "at 500ms crash n1 n2 n3", false),
+        ("quorum 3 nodes, 3 replicas", "at 500ms cut c1 c2 | n1 n2 n3", false),
+        ("ring 3 nodes", "at 500ms cut c1 c2 | others", false),
+        // The write reached a node and was correctly left unacknowledged.
+        ("raft 3 nodes", "at 500ms crash n2 n3", true),
+        ("quorum 3 nodes, 3 replicas", "at 500ms cut n1 n2 n3 -> c1 c2", true),
+    ] {
+        let text = format!(
+            "{cluster}\nend 4s\n{events}\nat 1s c1: put x 1\nat 1s c2: get x\n\
+             expect durable\nexpect not durable\nexpect linearizable\nexpect not linearizable\n"
+        );
+        let actual = verdicts(&text);
+        assert_eq!(actual[0].is_untested(), !tested, "{text}: {:?}", actual[0]);
+        assert_eq!(actual[0].holds, Some(tested), "{text}: {:?}", actual[0]);
+        assert_eq!(actual[1].holds, Some(false), "{text}: {:?}", actual[1]);
+        // No operation completed, so any linearization is valid.
+        assert!(actual[2].is_untested() && actual[3].is_untested(), "{text}: {actual:?}");
+        assert_eq!(actual[2].measured, "2 operations, none answered");
+    }
+}
+
+#[test]
+fn linearizability_needs_one_completed_operation() {
+    let actual = verdicts(
+        "raft 3 nodes\nend 6s\nat 1s c1: put x 1\nat 2s crash n1 n2 n3\nat 3s c2: get x\n\
+         expect linearizable\n",
+    );
+    assert_eq!(
+        (actual[0].holds, actual[0].basis),
+        (Some(true), VerdictBasis::Measured),
+        "{actual:?}"
+    );
+    let actual = verdicts(
+        "raft 3 nodes\nload these x y\nend 6s\nat 500ms crash n1 n2 n3\nat 1s c2: get x\n\
+         expect linearizable\n",
+    );
+    assert!(actual[0].is_untested(), "{actual:?}");
+    // An untested cluster must not mask a violation in another.
+    let actual = verdicts(
+        "ring a: 3 nodes\nring b: 3 nodes, 3 replicas\nend 9s\nat 500ms crash a.n1 a.n2 a.n3\n\
+         at 1s a.c1: put x 1\nat 1s b.c1: put x 1\nat 1500ms b.c2: get x\n\
+         at 2s cut b.n1 b.c2 | others\nat 4500ms b.c1: put x 2\nat 5500ms b.c2: get x\n\
+         expect not linearizable(b)\nexpect linearizable(a)\nexpect linearizable\n",
+    );
+    let holds: Vec<_> =
+        actual.iter().map(|verdict| (verdict.holds, verdict.is_untested())).collect();
+    let failed = (Some(false), false);
+    assert_eq!(holds[1..], [(Some(false), true), failed], "{actual:?}");
+}
+
+#[test]
+fn clock_settings_apply_when_node_appears() {
+    let clock_error = |text: &str, name: &str| {
+        let mut session = run_to_end(text);
+        session.seek(session.end());
+        let nodes = session.snapshot().nodes;
+        nodes.iter().find(|node| node.name == name).map(|node| node.clock_error)
+    };
+    let client = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms skew c1 10s\n\
+                  at 700ms skew c1 -1s\nat 1s c1: put x 1\n";
+    assert_eq!(clock_error(client, "c1"), Some(9_000_000));
+    // Equivalent to an initial skew, and other nodes are unaffected.
+    let at_start = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 9s\nat 1s c1: put x 1\n";
+    assert_eq!(clock_error(at_start, "c1"), Some(9_000_000));
+    assert_eq!(clock_error(client, "n1"), Some(0));
+    // The last drift setting applies, from the time the node joins.
+    let ring =
+        "end 3s\nring 3 nodes\nat 200ms drift n4 -10%\nat 400ms drift n4 10%\nat 1s join n4\n";
+    assert_eq!(clock_error(ring, "n4"), Some(200_000));
+    // A skew applied to an existing node is not applied again.
+    let twice = "end 3s\nquorum 3 nodes, 3 replicas, lww\nat 500ms c1: put x 1\n\
+                 at 1s skew c1 10s\nat 2s c1: put x 2\n";
+    assert_eq!(clock_error(twice, "c1"), Some(10_000_000));
+}
+
+#[test]
+fn leave_survives_controller_outage() {
+    let text = "ring 3 nodes\nload 60 keys\nend 14s\nat 1s crash controller n2\nat 2s leave n2\n\
+                at 4s restart controller\nat 8s restart n2\nexpect leaves = 1\nexpect lost = 0\n";
+    assert_eq!(
+        run_to_end(text).verdicts().iter().filter(|verdict| verdict.holds == Some(true)).count(),
+        2
+    );
+    // A repeated leave runs once, even if the controller has persisted an earlier plan.
+    let later = text.replace("at 2s leave n2\n", "at 2s leave n2\nat 3s leave n2\n");
+    let later = later.replace("end 14s\n", "end 14s\nat 500ms join n4\n");
+    assert!(run_to_end(&later).holds(), "{:?}", run_to_end(&later).verdicts());
+}
+
+#[test]
+fn near_miss_is_not_rounded_to_bound() {
+    let text = "seed 1\nend 1s\nnetwork latency 1ms\nring a: 1 nodes\n\
+                traffic c: 20000/s, 100% get, keys uniform of 5, 4 clients\n";
+    let expectations = "expect messages per read = 2\nexpect messages per read < 2.1\n\
+                  expect messages per read in 1..1.9\nexpect messages per read >= 1.9\n";
+    let actual = verdicts(&[text, expectations].concat());
+    let measured: Vec<&str> = actual.iter().map(|verdict| verdict.measured.as_str()).collect();
+    let holds: Vec<_> = actual.iter().map(|verdict| verdict.holds == Some(true)).collect();
+    assert_eq!(holds, [false, true, false, true], "{measured:?}");
+    assert_ne!(measured[0], "2", "{measured:?}");
+    assert_eq!(measured[1], "2");
+}
+
+#[test]
+fn link_change_markers_describe_change() {
+    let text = "ring 3 nodes\nend 4s\nat 1s lose n1 -> n2 5%\nat 2s slow n3 10x\n\
+                at 3s network latency 2ms..5ms, loss none\n";
+    let faults = run_to_end(text).lanes().faults;
+    let actual: Vec<&str> = faults.iter().map(|mark| &*mark.text).collect();
+    let expected = [
+        "n1 to n2: 5 % lost",
+        "n3 to the others: 10 times as slow",
+        "the others to n3: 10 times as slow",
+        "all links: latency 2ms to 5ms, nothing lost",
+    ];
+    assert_eq!(actual, expected);
+}
+
+#[test]
+fn partition_markers_name_future_nodes() {
+    let text = "raft 3 nodes\nend 4s\nat 500ms cut c1 | n1 n2 n3\nat 600ms cut n1 c2\n\
+                at 700ms cut c1 c2 -> n1\nat 1s c1: put x 1\nat 2s cut c1 | n1\n";
+    let faults = run_to_end(text).lanes().faults;
+    let actual: Vec<&str> =
+        faults.iter().map(|mark| &*mark.text).filter(|text| text.starts_with("cut")).collect();
+    let expected = [
+        "cut apart: c1 | n1 n2 n3",
+        "cut off: n1 c2",
+        "cut: nothing from c1 c2 to n1",
+        "cut apart: c1 | n1",
+    ];
+    assert_eq!(actual, expected);
+}
+
+#[test]
+fn duplicate_option_is_an_error() {
+    for (line, marked) in [
+        ("disk depth 2, depth 3", "depth"),
+        ("disk n1 honest, lie 2s", "lie"),
+        ("disk single, grouped", "grouped"),
+        ("disk size 1kB, full", "full"),
+        ("node slow 2x, slow 1x", "slow"),
+        ("network latency 1ms, latency 2ms", "latency"),
+        ("at 1s link n1 -> n2 loss 1%, loss 2%", "loss"),
+    ] {
+        let text = format!("raft 3 nodes\nend 4s\n{line}\n");
+        let diagnostics = run_to_end(&text).diagnostics();
+        assert_eq!(diagnostics.len(), 1, "{text}: {diagnostics:?}");
+        let (start, end) = (diagnostics[0].start as usize, diagnostics[0].end as usize);
+        assert_eq!(
+            (&text[start..end], diagnostics[0].is_warning),
+            (marked, false),
+            "{text}: {diagnostics:?}"
+        );
+        assert!(text[..start].contains(','), "the second one is meant: {text}: {diagnostics:?}");
+    }
+    let once = "raft 3 nodes\nend 1s\ndisk depth 2, grouped, lie 2s\ndisk depth 3\n";
+    assert!(run_to_end(once).diagnostics().is_empty());
+}
+
+#[test]
+fn invalid_invariant_scope_is_diagnosed() {
+    for (text, message) in [
+        (
+            "raft a: 3 nodes\nend 1s\nexpect stored(n1)\n",
+            "A law is about a whole cluster, and n1 is",
+        ),
+        ("raft a: 3 nodes\nend 1s\nexpect durable(a.n1)\n", "Nothing is called \"a.n1\""),
+        ("ring a: 3 nodes\nend 1s\nexpect stored(a)\n", "The law stored is one of another kind"),
+        ("raft a: 3 nodes\nend 1s\nexpect stored(b)\n", "Nothing is called \"b\" here."),
+    ] {
+        let diagnostics = run_to_end(text).diagnostics();
+        assert!(
+            diagnostics.len() == 1 && diagnostics[0].message.starts_with(message),
+            "{diagnostics:?}"
+        );
+    }
+    let actual = verdicts("raft a: 3 nodes\nend 1s\nexpect stored(n1)\n");
+    assert_eq!(actual[0].reason, "There is no cluster of that name here that has the law stored.");
+}
+
+#[test]
+fn drift_is_shown_in_original_unit() {
+    for (drift, expected) in [
+        ("-50%", "n1's clock runs 50 % slow"),
+        ("2%", "n1's clock runs 2 % fast"),
+        ("200ppm", "n1's clock runs 200 ppm fast"),
+        ("-9ppm", "n1's clock runs 9 ppm slow"),
+        ("none", "n1's clock runs as fast as true time"),
+    ] {
+        let session = run_to_end(&format!("raft 3 nodes\nend 2s\nat 1s drift n1 {drift}\n"));
+        let faults = session.lanes().faults;
+        assert!(faults.iter().any(|mark| mark.text.ends_with(expected)), "{drift}: {faults:?}");
+    }
+}
+
+#[test]
+fn metric_without_samples_is_untested() {
+    let client_metrics =
+        ["available", "failed", "wrong", "latency", "p50", "p99", "p999", "missed-reads"];
+    let key_metrics = [
+        "lost",
+        "balance",
+        "spread",
+        "moved",
+        "moved-keys",
+        "unavailable",
+        "unavailable-now",
+        "unavailable-time",
+    ];
+    for cluster in ["raft 3 nodes", "ring 3 nodes", "quorum 3 nodes, 3 replicas"] {
+        let mut untested = 0;
+        for (metric, _) in &Vec::from_iter(metrics(LABS)) {
+            let text = format!(
+                "{cluster}\nend 2s\nexpect {metric} = 0\nexpect not {metric} = 0\n\
+                 expect always {metric} = 0\nexpect sometimes {metric} = 0\n"
+            );
+            let session = run_to_end(&text);
+            let actual = session.verdicts();
+            assert_eq!(actual.len(), 4, "{text}");
+            let is_vacuous = session.scenario().has_metric(0, metric)
+                && (is_read_metric(metric)
+                    || client_metrics.contains(metric)
+                    || key_metrics.contains(metric));
+            untested += u32::from(is_vacuous);
+            for verdict in actual {
+                assert_eq!(verdict.is_untested(), is_vacuous, "{text}: {verdict:?}");
+                assert_eq!(
+                    verdict.basis == VerdictBasis::Vacuous,
+                    is_vacuous,
+                    "{text}: {verdict:?}"
+                );
+                assert!(
+                    !is_vacuous || verdict.reason.contains("nothing to measure"),
+                    "{verdict:?}"
+                );
+            }
+        }
+        assert!(untested >= 15, "{cluster}: {untested}");
+    }
+    // Writes alone do not exercise read metrics.
+    let check = |events: &str, assertion: &str| {
+        let text = format!("raft 3 nodes\nend 3s\n{events}expect {assertion}\n");
+        let actual = verdicts(&text);
+        (actual[0].holds, actual[0].is_untested())
+    };
+    let (put, get) = ("at 1s c1: put x 1\n", "at 1s c1: put x 1\nat 2s c1: get x\n");
+    let (passed, untested) = ((Some(true), false), (Some(false), true));
+    for assertion in ["wrong = 0", "read-p99 < 2s", "staleness max = 0", "messages-per-read < 9"] {
+        assert_eq!(
+            (check(put, assertion), check(get, assertion)),
+            (untested, passed),
+            "{assertion}"
+        );
+    }
+    for assertion in ["p99 < 2s", "failed = 0", "available = 100%"] {
+        assert_eq!(
+            (check("", assertion), check(put, assertion)),
+            (untested, passed),
+            "{assertion}"
+        );
+    }
+    // `sometimes` ignores the time before the first sample.
+    assert_eq!(check(get, "sometimes p99 > 10s"), (Some(false), false));
+    assert_eq!(check(get, "sometimes p99 > 1us"), passed);
+    // One active cluster suffices, unless the expectation names the idle one.
+    let two = |assertion: &str| {
+        let text = format!(
+            "ring a: 3 nodes\nring b: 3 nodes\nend 3s\nat 1s a.c1: put x 1\nexpect {assertion}\n"
+        );
+        verdicts(&text)[0].is_untested()
+    };
+    assert_eq!([two("p99 < 2s"), two("p99(a) < 2s"), two("p99(b) < 2s")], [false, false, true]);
+    assert!(two("p99(a) < p99(b)"));
+}
+
+#[test]
+fn lww_clock_skew_fails_all_freshness_checks() {
+    let text = |skew: &str| {
+        format!(
+            "seed 2\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas, read 2, write 2, lww\nend 6s\n\
+             at 500ms c1: put warm up\nat 500ms c2: put warm up\n{skew}at 2s c1: put x first\n\
+             at 3s c2: put x second\nat 4s c2: get x\n\
+             expect fresh\nexpect wrong = 0\nexpect staleness max = 0\nexpect linearizable\n"
+        )
+    };
+    let holds = |skew: &str| -> Vec<_> {
+        verdicts(&text(skew)).iter().map(|verdict| verdict.holds).collect()
+    };
+    assert_eq!(holds("at 1s clock c1 skew 5s\n"), [Some(false); 4]);
+    assert_eq!(holds(""), [Some(true); 4]);
+}
+
+#[test]
+fn kept_reports_writes_lost_on_all_replicas() {
+    let measured = |wiped: &str| -> String {
+        let actual = verdicts(&format!(
+            "quorum 3 nodes, 3 replicas\nend 4s\nat 1s c1: put x 1\nat 2s crash {wiped}\nat 2s wipe {wiped}\nat 3s restart {wiped}\nexpect kept\n"
+        ));
+        assert_eq!(actual[0].holds, Some(true), "{actual:?}");
+        actual[0].measured.clone()
+    };
+    assert_eq!(measured("n1"), "1 copy lost, and no acknowledged write");
+    let all = measured("n1 n2 n3");
+    assert_eq!(all, "3 copies lost, and 1 acknowledged write with all that had it");
+}
+
+#[test]
+fn unknown_time_unit_lists_valid_units() {
+    for line in ["expect p99 < 1h", "end 1h", "at 1h crash n1", "network latency 2sec"] {
+        let session = shardlab::session::Session::open(LABS, &format!("raft 3 nodes\n{line}\n"));
+        let actual = session.diagnostics();
+        let is_reported =
+            actual.iter().any(|it| it.line == 2 && it.message.contains("us, ms, s and min"));
+        assert!(is_reported, "{line}: {actual:?}");
+    }
+}
+
+#[test]
+fn always_reports_value_at_violation() {
+    let actual = verdicts(
+        "ring 3 nodes\nload 100 keys \"k{n}\"\nend 5s\nat 1s crash n1\nat 2s restart n1\n\
+         expect always unavailable-now = 0\n",
+    );
+    assert_eq!(actual[0].holds, Some(false));
+    assert_ne!(actual[0].measured, "0", "{actual:?}");
+    assert!(actual[0].reason.contains("at 1s. By now 0"), "{actual:?}");
+}
+
+/// Parse-time diagnostics and run-time warnings.
+fn warnings(text: &str) -> Vec<String> {
+    let session = run_to_end(text);
+    let all = session.diagnostics().into_iter().chain(session.runtime_warnings());
+    all.map(|warning| warning.message).collect()
+}
+
+#[test]
+fn warns_on_missing_percent_sign() {
+    let check = |assertion: &str| {
+        warnings(&format!(
+            "modulo 4 nodes\nload 90 keys \"u{{n}}\"\nat 1s join n5\nend 9s\nexpect {assertion}\n"
+        ))
+    };
+    assert!(check("moved < 20")[0].contains("Write 20%."));
+    assert_eq!(
+        [check("moved < 20%"), check("moved > 1"), check("keys = 90")],
+        [(); 3].map(|()| Vec::<String>::new())
+    );
+}
+
+#[test]
+fn warns_on_node_used_as_client() {
+    assert!(warnings("raft 3 nodes\nat 1s n1: put x 1\nend 2s\n")[0].contains("no client"));
+    assert_eq!(warnings("raft 3 nodes\nat 1s c1: put x 1\nend 2s\n"), [""; 0]);
+}
+
+#[test]
+fn invalid_cluster_yields_one_diagnostic() {
+    let session = run_to_end("raft a: 3 nodes, no check-quorm\nat 1s crash n1\nat 2s restart n1\n");
+    assert_eq!(session.diagnostics().len(), 1, "{:?}", session.diagnostics());
+    let session = run_to_end("raft a: 3 nodes\nwhen leader after 50ms crash n1\n");
+    assert!(session.diagnostics()[0].message.contains("a line of its own"));
+}
+
+#[test]
+fn transient_violation_reports_current_state() {
+    let actual = verdicts(
+        "ring 4 nodes, 2 replicas\nload 1000 keys \"u{n}\"\nat 2s crash n1\nat 4s restart n1\nend 12s\n\
+         expect always replicated\n",
+    );
+    assert_eq!(actual[0].holds, Some(false));
+    assert!(actual[0].reason.contains("By now 0 keys short"), "{actual:?}");
+}
+
+#[test]
+fn untested_verdict_names_cluster() {
+    let actual = verdicts(
+        "quorum a: 3 nodes, 3 replicas\nquorum b: 3 nodes, 3 replicas, read 1, write 1\n\
+         at 1s c1: put x 1\nat 2s c2: get x\nend 3s\nexpect sees-last\n",
+    );
+    assert!(
+        actual[0].is_untested() && actual[0].reason.contains("put to the test by b:"),
+        "{actual:?}"
+    );
+}

@@ -1,0 +1,41 @@
+use shardlab::LABS;
+use shardlab::scenario::parse;
+use shardlab::session::shrink::recovery::recoveries;
+
+#[test]
+fn recoveries_are_paired_with_faults() {
+    let header = "raft 3 nodes\ngroup left: n1 n2\ndisk n3 size 1MB\n";
+    type RecoveryLines = &'static [(u32, &'static [u32])];
+    let cases: [(&str, RecoveryLines); 22] = [
+        ("at 1s crash n1\nat 2s restart n1\n", &[(5, &[4])]),
+        ("at 1s crash n1\nat 2s restart n2\n", &[]),
+        ("at 2s restart n1\nat 1s wipe n1\n", &[(4, &[5])]),
+        ("at 1s crash left\nat 2s restart n1\nat 3s restart n2\n", &[(5, &[4]), (6, &[4])]),
+        ("at 1s crash n1\nat 2s restart n1\nat 3s restart n1\n", &[(5, &[4])]),
+        ("at 1s pause n1\nat 2s crash n2\nat 3s resume n1\n", &[(6, &[4])]),
+        ("at 1s cut n1\nat 2s cut n2 -> n3\nat 3s heal\n", &[(6, &[4, 5])]),
+        ("at 1s lose 9%\nat 2s lose 0%\n", &[(5, &[4])]),
+        ("at 1s lose 9%\nat 2s reorder 0%\n", &[]),
+        ("at 1s lose n1 9%\nat 2s lose 0%\n", &[(5, &[4])]),
+        ("at 1s lose 9%\nat 2s lose n1 0%\nat 3s lose 0%\n", &[(5, &[4]), (6, &[4])]),
+        ("at 1s slow n1 5x\nat 2s slow n1 9x\nat 3s slow n1 1x\n", &[(6, &[4, 5])]),
+        ("at 1s disk n1 lie 9ms\nat 2s disk n1 honest\n", &[(5, &[4])]),
+        ("at 1s disk n3 full\nat 2s disk n3 size 1MB\nat 2s restart n3\n", &[(5, &[4]), (6, &[4])]),
+        ("at 1s node n1 slow 9x\nat 2s node n1 slow none\n", &[(5, &[4])]),
+        ("at 1s skew n1 9ms\nat 2s skew n1 -9ms\n", &[(5, &[4])]),
+        ("at 1s skew n1 9ms\nat 2s skew n1 -3ms\n", &[]),
+        ("at 1s drift n1 1%\nat 2s drift n1 0%\n", &[(5, &[4])]),
+        ("at 1s members n1 n2\nat 2s members n3 n1 n2\n", &[(5, &[4])]),
+        ("at 1s leave n3\nat 2s join n3\n", &[(5, &[4])]),
+        ("when n1 crashed  restart n1\nat 1s crash n1\n", &[(4, &[5])]),
+        ("every 2s pause n1\nat 3s resume n1\n", &[(5, &[4])]),
+    ];
+    for (text, mending) in cases {
+        let (scenario, _) = parse(LABS, &format!("{header}{text}"));
+        let mut found = recoveries(&scenario);
+        found.sort();
+        let expected: Vec<_> =
+            mending.iter().map(|(line, faults)| (*line, Vec::from(*faults))).collect();
+        assert_eq!(found, expected, "{text}");
+    }
+}

@@ -1,0 +1,177 @@
+use shardlab::LABS;
+use shardlab::metric::peaks::CHART_BUCKETS;
+use shardlab::session::{Duration, FaultInterval, Session, Time};
+
+const TEXT: &str = "\
+end      5s
+ring     a: 4 nodes, 50 vnodes
+ring     b: 3 nodes
+load     100 keys \"user:{n}\"
+traffic  c: 200/s, 80% get 20% put
+at 1s    crash a.n2
+";
+
+fn run_with_series(text: &str, budget: u32) -> Session {
+    let mut session = Session::open(LABS, text);
+    while !session.compute(1_000) {
+        session.update_time_series(budget);
+    }
+    while !session.update_time_series(budget) {}
+    session
+}
+
+#[test]
+fn charts_agree_with_metrics() {
+    let session = run_with_series(TEXT, 777);
+    let final_metrics = session.final_metrics();
+    let metric_value = |name: String| {
+        final_metrics.iter().find(|metric| metric.name == name).map_or(-1, |metric| metric.value)
+    };
+    let views = session.latencies();
+    assert_eq!(views.len(), 2);
+    for view in views {
+        let answered = view.cdf.last().map_or(0, |step| step.1);
+        let failed: u64 = view.failed.iter().map(|count| u64::from(*count)).sum();
+        let name = &view.name;
+        assert!(answered > 500);
+        assert_eq!(
+            (answered + failed) as i64 * 1_000_000,
+            metric_value(format!("operations({name})"))
+        );
+        let p99 = view.cdf.iter().find(|step| step.1 * 1_000 >= answered * 990).map(|step| step.0);
+        // Duration metrics are in millionths of a second.
+        assert_eq!(p99.map(|it| it.0 as i64), Some(metric_value(format!("p99({name})"))));
+    }
+}
+
+#[test]
+fn final_stall_is_charted_and_matches_availability() {
+    let text = "raft 3 nodes\nat 1s traffic c: 100/s, 4 clients\nat 3s pause n1 n2 n3\nend 9s\n";
+    let session = run_with_series(text, 999);
+    let view = &session.latencies()[0];
+    let lengths = [view.percentiles.len(), view.completed.len(), view.failed.len()];
+    assert_eq!((lengths, view.completed.last()), ([CHART_BUCKETS as usize; 3], Some(&0)));
+    let sum = |counts: &[u32]| counts.iter().map(|it| u64::from(*it)).sum::<u64>();
+    let (answered, final_metrics) = (sum(&view.completed), session.final_metrics());
+    let share = answered * 1_000_000 / (answered + sum(&view.failed) + view.overdue);
+    let available = final_metrics.iter().find(|it| it.name == "available").map_or(0, |it| it.value);
+    assert!(view.overdue > 100 && available.abs_diff(share as i64) <= 1, "{share} {available}");
+}
+
+#[test]
+fn timeout_dominated_quantile_is_flagged() {
+    let text = "\
+end      9s
+quorum   5 nodes, 3 replicas, timeout 250ms
+network  latency 1ms
+load     100 keys \"user:{n}\"
+traffic  c: 200/s, 80% get 20% put
+at 1s    crash n2
+";
+    let waited = |text: &str| run_with_series(text, 10_000).latencies()[0].client_timeout;
+    assert_eq!(waited(text), Some(Duration::millis(250)));
+    assert_eq!(waited(&text.replace("250ms", "90ms")), Some(Duration::millis(90)));
+    assert_eq!(waited(&text.replace("at 1s    crash n2\n", "")), None);
+}
+
+#[test]
+fn series_are_independent_of_edits_and_step_size() {
+    let mut session = run_with_series(TEXT, 100_000);
+    assert_eq!(session.latencies(), run_with_series(TEXT, 13).latencies());
+    let fault_free = TEXT.replace("at 1s    crash a.n2\n", "");
+    session.edit(&fault_free);
+    while !session.compute(1_000) {}
+    while !session.update_time_series(1_000) {}
+    assert_eq!(session.latencies(), run_with_series(&fault_free, 1_000).latencies());
+    assert_eq!(session.loads(), run_with_series(&fault_free, 1_000).loads());
+}
+
+#[test]
+fn narrated_scenario_is_not_a_comparison() {
+    let compares = |text: &str| Session::open(LABS, text).is_comparison();
+    assert!(compares(TEXT));
+    assert!(!compares("end 2s\nring a: 3 nodes\nring b: 3 nodes\n"));
+    assert!(!compares(&format!("{TEXT}at 1s say \"One.\"\nat 2s say \"Two.\"\n")));
+    assert!(
+        compares("transfers 2 clients\n") && compares("transfers a: saga\ntransfers b: saga\n")
+    );
+    assert!(!compares("transfers 3 shards\nat 1s pay 30 from 1 to 2\n"));
+    assert!(compares("end 2s\nplace a: ring, 3 nodes\nplace b: jump, 3 nodes\nload 9 keys\n"));
+}
+
+#[test]
+fn load_chart_attributes_queues_and_responses() {
+    let text = "\
+end      4s
+raft     a: 3 nodes
+node     message 400us
+node     a.n2 slow 3x
+load     50 keys \"user:{n}\"
+traffic  c: 300/s, 50% get 50% put, 4 clients
+";
+    let session = run_with_series(text, 10_000);
+    let loads = session.loads();
+    let cells = || loads[0].nodes.iter().flat_map(|(_, cells)| cells);
+    let answered: u64 = cells().map(|cell| u64::from(cell.completed)).sum();
+    let total_latency: u64 = cells().map(|cell| cell.total_latency.0).sum();
+    let all = session.latencies()[0].cdf.last().map_or(0, |step| step.1);
+    assert!(answered > 500);
+    assert_eq!(answered, all);
+    assert!(total_latency / answered > 400, "an answer takes longer than the work on one message");
+    assert!(cells().all(|cell| (cell.messages > 0) == (cell.bytes > 0)));
+    // The peak queue length must match the `queue` metric.
+    let final_metrics = session.final_metrics();
+    let queue = final_metrics
+        .iter()
+        .find(|metric| metric.name.starts_with("queue"))
+        .map(|metric| metric.value);
+    let max_queue = cells().map(|cell| cell.peak_queue_len).max().unwrap_or(0);
+    assert_eq!(queue, Some(i64::from(max_queue) * 1_000_000));
+    let free = run_with_series(&text.replace("node     message 400us\n", ""), 10_000);
+    assert!(free.loads()[0].nodes.iter().flat_map(|it| &it.1).all(|cell| cell.peak_queue_len == 0));
+}
+
+#[test]
+fn fault_period_lasts_until_recovery() {
+    let fault_periods = |lines: &str| {
+        let session = run_with_series(&format!("end 5s\nring 3 nodes\n{lines}\n"), 1_000);
+        assert_eq!(session.diagnostics(), [], "{lines}");
+        let seconds = |time: Time| time.0 / 1_000_000;
+        let span = |it: &FaultInterval| (seconds(it.from), it.until.map(seconds));
+        session.fault_intervals().iter().map(span).collect::<Vec<_>>()
+    };
+    for (start, fault, recovery) in [
+        ("node message 300us", "node n2 message 3ms", "node n2 message 300us"),
+        ("", "node n2 slow 10x", "node n2 slow none"),
+        ("", "node n2 card 1MB/s", "node n2 card none"),
+        ("disk sync 2ms", "disk n2 sync 50ms", "disk sync 2ms"),
+        ("slow n1 2x", "slow n2 10x", "slow n2 1x"),
+        ("", "slow n2 10x", "network slow none"),
+        ("network loss 1%", "network loss 5%", "network loss 1%"),
+    ] {
+        assert_eq!(fault_periods(&format!("{start}\nat 1s {fault}")), [(1, None)], "{fault}");
+        let both = format!("{start}\nat 1s {fault}\nat 3s {recovery}");
+        assert_eq!(fault_periods(&both), [(1, Some(3))], "{fault}");
+        assert_eq!(
+            fault_periods(&format!("{start}\n{fault}\nat 3s {recovery}")),
+            [],
+            "it gets better: {fault}"
+        );
+    }
+    let two = "at 1s slow n2 10x\nat 2s crash n1\nat 3s slow n2 1x\nat 4s restart n1";
+    assert_eq!(fault_periods(two), [(1, Some(4))]);
+}
+
+#[test]
+fn crashed_node_receives_no_messages() {
+    let session = run_with_series(TEXT, 100_000);
+    let loads = session.loads();
+    let (name, cells) = &loads[0].nodes[1];
+    let received: Vec<u32> = cells.iter().map(|cell| cell.messages).collect();
+    assert_eq!((loads.len(), name.as_str()), (2, "n2"));
+    let after = (2_000_000 / loads[0].bucket_width.0) as usize;
+    assert!(received.iter().take(after / 3).sum::<u32>() > 0);
+    assert_eq!(received.iter().skip(after).sum::<u32>(), 0);
+    let crash = FaultInterval { from: Time(1_000_000), until: None };
+    assert_eq!(session.fault_intervals(), [crash]);
+}

@@ -1,0 +1,145 @@
+//! View models and editor suggestions.
+
+use super::*;
+use shardlab::LABS;
+
+#[test]
+fn partition_markers_name_both_sides() {
+    let cuts = "at 4s cut n1\nat 4.1s cut n1 n2 | n3\nat 4.2s cut n1 -> n3\nat 4.3s heal\n";
+    let marks = run_to_end(&format!("{TEXT}{cuts}")).lanes().faults;
+    let texts: Vec<&str> = marks.iter().rev().take(4).map(|mark| &*mark.text).collect();
+    let expected = ["cut off: n1", "cut apart: n1 n2 | n3", "cut: nothing from n1 to n3"];
+    assert_eq!(texts[1..].iter().rev().copied().collect::<Vec<_>>(), expected);
+    assert_eq!(texts[0], "the network is whole again");
+}
+
+#[test]
+fn fault_badges_appear_and_clear() {
+    let text = "seed 3\nend 6s\nraft 3 nodes\nload 20 keys \"k:{n}\", values 1kB
+traffic c: 50/s, 100% put, values 1kB\ndisk n2 size 30kB\ndisk n3 lie 40ms
+at 1s node n3 slow 10x\nat 3s node n3 slow none\nat 3s disk n3 lie none\nat 4s disk n2 size none\nat 4s restart n2\n";
+    let mut session = run_to_end(text);
+    let mut badges = |at| {
+        session.seek(Time(at));
+        let nodes = session.snapshot().nodes;
+        nodes
+            .into_iter()
+            .filter(|node| !node.fault_labels.is_empty())
+            .map(|node| (node.name, node.fault_labels))
+            .collect::<Vec<_>>()
+    };
+    let node_badges = |name: &str, badges: &[&str]| {
+        (name.into(), badges.iter().map(|badge| (*badge).into()).collect())
+    };
+    assert_eq!(badges(100_000), [node_badges("n3", &["disk lies"])]);
+    assert_eq!(
+        badges(2_900_000),
+        [node_badges("n2", &["disk full"]), node_badges("n3", &["disk lies", "slow 10×"])]
+    );
+    assert_eq!(badges(5_000_000), []);
+}
+
+#[test]
+fn slow_link_badge_clears_on_reset() {
+    let text = "end 4s\nring 3 nodes\nat 1s slow n3 10x\nat 2s slow n3 none\nat 3s slow n2 2.5x\nat 3.5s slow 1x\n";
+    let mut session = run_to_end(text);
+    let mut badges = |at| {
+        session.seek(Time(at));
+        let badges: Vec<_> =
+            session.snapshot().nodes.into_iter().map(|node| node.fault_labels).collect();
+        badges.concat()
+    };
+    assert_eq!(badges(1_500_000), ["links slow 10×"]);
+    assert!(badges(2_500_000).is_empty());
+    assert_eq!(badges(3_200_000), ["links slow 2.50×"]);
+    assert!(badges(3_800_000).is_empty());
+}
+
+#[test]
+fn action_at_end_extends_run() {
+    let text = "end 2s\nraft 3 nodes\nexpect agreement\n";
+    let mut session = run_to_end(text);
+    session.seek(session.end());
+    session.insert_statement("slow n3 10x");
+    assert_eq!(session.end(), Time(7_000_000));
+    assert!(session.text().starts_with("end      7s\n"), "{}", session.text());
+    assert_eq!(session.diagnostics(), []);
+    session.undo();
+    assert_eq!(session.text(), text);
+    // Placement analyses apply changes instantly and need no extra time.
+    let mut analysis = run_to_end("end 2s\nplace ring, 4 nodes\nload 100 keys\n");
+    analysis.seek(analysis.end());
+    analysis.insert_statement("join n5");
+    assert_eq!(analysis.end(), Time(2_000_000));
+}
+
+#[test]
+fn suggested_expectations_hold() {
+    for text in
+        ["ring 3 nodes", "raft 3 nodes", "place a: jump, 4 nodes", "ids ulid, 2 nodes, 50/s each"]
+    {
+        let text = format!("end 1s\n{text}\nload 300 keys\ntraffic c: 50/s\n");
+        let expectation =
+            Session::open(LABS, &text).scenario().suggested_expectation().expect("something runs");
+        let session = run_to_end(&format!("{text}{expectation}\n"));
+        let verdicts = session.verdicts();
+        assert_eq!(verdicts.len(), 1, "{expectation}: {:?}", session.diagnostics());
+        assert_eq!(verdicts[0].holds, Some(true), "{expectation}: {verdicts:?}");
+    }
+    assert_eq!(Session::open(LABS, "title nothing").scenario().suggested_expectation(), None);
+}
+
+#[test]
+fn read_mode_completions_are_per_lab() {
+    let completions = |text: &str| -> Vec<String> {
+        let all = shardlab::scenario::complete(LABS, text, text.len() as u32);
+        all.into_iter().map(|item| item.word).collect()
+    };
+    let has =
+        |text: &str, word: &str| completions(text).iter().any(|completions| completions == word);
+    assert!(has("raft 3 nodes, reads ", "index") && !has("raft 3 nodes, reads ", "QUORUM"));
+    // An operation may target either cluster.
+    let by = "raft a: 3 nodes\nquorum b: 3 nodes\nc1: get x by ";
+    assert!(has(by, "index") && has(by, "QUORUM"));
+}
+
+#[test]
+fn ring_points_match_vnode_count() {
+    for text in ["end 1s\nring 3 nodes, 20 vnodes\n", "end 1s\nquorum 5 nodes\n"] {
+        let snapshot = run_to_end(text).snapshot();
+        let (cluster, nodes) = (&snapshot.clusters[0], &snapshot.nodes);
+        let holders = nodes.iter().filter(|node| node.role == Role::Storage).count();
+        assert_eq!(cluster.points.len(), holders * cluster.vnodes as usize, "{text}");
+    }
+}
+
+#[test]
+fn disks_and_nics_have_separate_queues() {
+    let verdicts_with = |node: &str, expectations: &str| {
+        let text = format!(
+            "raft 3 nodes\n{node}traffic c: 200/s, 100% put, 20 clients\nend 3s\n{expectations}"
+        );
+        let session = run_to_end(&text);
+        assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
+        session.verdicts()
+    };
+    let expectations = "expect disk queue > 3\nexpect disk-queue(n1) > 0\nexpect card queue > 3\n";
+    let slow = verdicts_with("disk sync 40ms, single\nnode n1 n2 n3 card 20kB/s\n", expectations);
+    assert!(slow.iter().all(|verdict| verdict.holds == Some(true)), "{slow:?}");
+    let plain = verdicts_with("", expectations);
+    assert_eq!(plain[2].holds, Some(false));
+    assert!(plain[2].reason.contains("No network card here has a limit"), "{}", plain[2].reason);
+}
+
+#[test]
+fn ring_read_costs_two_messages_under_load() {
+    let text = "seed 1\nend 1s\nnetwork latency 1ms\nring a: 1 nodes\n\
+                traffic c: 20000/s, 100% get, keys uniform of 5, 4 clients\n";
+    let session = run_to_end(text);
+    let all = session.final_metrics();
+    let per_read = all.iter().find(|metric| metric.name == "messages-per-read").map(|it| it.value);
+    assert!(
+        per_read.is_some_and(|per_read| (1_990_000..2_020_000).contains(&per_read)),
+        "{per_read:?}"
+    );
+}

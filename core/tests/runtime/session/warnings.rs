@@ -1,0 +1,212 @@
+use shardlab::LABS;
+use shardlab::session::Session;
+
+fn run_to_end(text: &str) -> Session {
+    let mut session = Session::open(LABS, text);
+    assert!(session.diagnostics().iter().all(|it| it.is_warning), "{:?}", session.diagnostics());
+    while !session.compute(10_000) {}
+    session
+}
+
+fn warning_lines(session: &Session) -> Vec<(u32, String)> {
+    let warnings = session.runtime_warnings();
+    assert!(warnings.iter().all(|warning| warning.is_warning));
+    warnings.into_iter().map(|warning| (warning.line, warning.message)).collect()
+}
+
+#[test]
+fn warns_on_count_compared_with_percentage() {
+    let text = "raft 3 nodes\nend 2s\nat 1s c1: put x 1\nexpect failed < 100%\n\
+                expect available >= 99%\nexpect failed < 1\nexpect keys in 0%..200%\n\
+                expect balance < 150%\nexpect failed < 50000ppm\n";
+    let warnings = warning_lines(&run_to_end(text));
+    let lines: Vec<u32> = warnings.iter().map(|(line, _)| *line).collect();
+    assert_eq!(lines, [4, 7, 9], "{warnings:?}");
+    assert!(warnings[0].1.contains("failed is a count and no share"), "{warnings:?}");
+}
+
+#[test]
+fn warns_on_statement_without_effect() {
+    for (statement, reason) in [
+        ("at 1s drop n1 -> c9", Some("it met no message, as none was on its way from n1 to c9")),
+        ("at 1s duplicate n1 -> c9", Some("it met no message")),
+        ("at 1s delay n1 -> c9 by 5ms", Some("it met no message")),
+        ("at 1s drop n1 -> c9 7", Some("fewer than 7")),
+        ("at 1s edit n1 -> c9 term 7", Some("or it says no such thing")),
+        ("every 1s drop n1 -> c9", Some("it met no message")),
+        ("when n2 crashed  drop n1 -> c9", Some("it met no message")),
+        ("when n3 crashed  drop n1 -> c9", None),
+        ("at 3s crash n2", Some("off already")),
+        ("at 3s pause n2", Some("did not run")),
+        ("at 1s resume n1", Some("did not stand still")),
+        ("at 3s campaign n2", Some("was off")),
+        ("at 3s snapshot n2", Some("was off")),
+        ("at 3s campaign n1", None),
+        ("at 3s snapshot n1", None),
+        ("at 1s crash n1", None),
+        ("at 1s join n2", Some("been here before")),
+        ("at 1s heal", Some("whole already")),
+    ] {
+        let text =
+            format!("seed 1\nend 5s\nraft 3 nodes\nat 2s crash n2\n{statement}\nat 4s c9: get x\n");
+        let warnings = warning_lines(&run_to_end(&text));
+        match reason {
+            Some(reason) => {
+                assert!(warnings.len() == 1 && warnings[0].0 == 5, "{statement}: {warnings:?}");
+                assert!(warnings[0].1.contains(reason), "{statement}: {warnings:?}");
+            }
+            None => assert_eq!(warnings, [], "{statement}"),
+        }
+    }
+}
+
+#[test]
+fn node_can_rejoin_immediately() {
+    let text = "seed 1\nend 9s\nring 3 nodes, 16 vnodes, 2 replicas\nload 300 keys \"user:{n}\"\n\
+                at 1s join n4\nat 3s leave n4\nat 3.01s join n4\nat 5s leave n4\nat 6s join n4\n\
+                expect joins = 3\nexpect leaves = 2\nexpect lost = 0\n";
+    let session = run_to_end(text);
+    assert_eq!(warning_lines(&session), []);
+    assert!(session.verdicts().iter().all(|it| it.holds == Some(true)));
+}
+
+#[test]
+fn no_warning_if_any_repetition_had_effect() {
+    let text = "seed 1\nend 5s\nraft 3 nodes\nnetwork latency 9ms\ntraffic c: 90/s, 4 clients\n\
+                every 100ms drop n1 -> n2\nevery 100ms drop n2 -> n1\n";
+    assert_eq!(warning_lines(&run_to_end(text)), []);
+}
+
+#[test]
+fn ineffective_nemesis_fault_is_named() {
+    let text = "seed 1\nend 9s\nraft 5 nodes\nnemesis double crash, every 1s, from 1s, until 9s\n\
+         network latency 1ms..3ms\ntraffic c: 90/s, 50% get 50% put, 4 clients\n";
+    let per_seed = (0..20)
+        .map(|seed| warning_lines(&run_to_end(&text.replace("seed 1", &format!("seed {seed}")))));
+    let per_seed: Vec<_> = per_seed.filter(|warnings| !warnings.is_empty()).collect();
+    assert!(!per_seed.is_empty() && per_seed.len() < 20, "{}", per_seed.len());
+    assert!(
+        per_seed.iter().all(|warnings| warnings.len() == 1 && warnings[0].0 == 4),
+        "{per_seed:?}"
+    );
+    assert!(per_seed[0][0].1.starts_with("\"double\" changed nothing in this run: it met no"));
+}
+
+#[test]
+fn rejected_command_reports_reason() {
+    let warnings = warning_lines(&run_to_end(
+        "seed 1\nend 9s\nraft 3 nodes\nat 2s members n1 n2\nat 4s transfer leader to n3\n",
+    ));
+    assert!(warnings.len() == 1 && warnings[0].0 == 5, "{warnings:?}");
+    assert!(warnings[0].1.starts_with("It was refused: n"), "{warnings:?}");
+    assert!(warnings[0].1.contains("that node has no vote"), "{warnings:?}");
+}
+
+#[test]
+fn rejected_group_command_warns_once() {
+    let text = "shards 3 machines, 2 groups, 4 shards\nat 1s join n9\nat 2s join g2\nat 3s move s9 to g1\n";
+    let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 4s\n{text}")));
+    let lines: Vec<u32> = warnings.iter().map(|it| it.0).collect();
+    assert_eq!(lines, [5, 6], "{warnings:?}");
+    assert!(warnings[0].1.contains("takes part already"), "{warnings:?}");
+}
+
+#[test]
+fn rejection_is_attributed_to_correct_command() {
+    let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s9 to g2\nat 1001ms move s0 to g2\nend 3s\n";
+    assert_eq!(warning_lines(&run_to_end(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2]);
+    let text = "shards 3 machines, 2 groups, 2 shards\nat 1s move s0 to g1\nat 1800ms cancel-move s0\nend 3s\n";
+    assert_eq!(warning_lines(&run_to_end(text)).iter().map(|it| it.0).collect::<Vec<_>>(), [2, 3]);
+}
+
+#[test]
+fn rejected_nemesis_commands_do_not_warn() {
+    let mut rejected = 0;
+    for seed in 1..20 {
+        let text = format!(
+            "seed {seed}\nend 9s\nraft 3 nodes\nnemesis transfer members, every 200ms, from 1s, until 5s\n"
+        );
+        let session = run_to_end(&text);
+        assert_eq!(warning_lines(&session), [], "{:?}", session.timeline().rejections());
+        rejected += session.timeline().rejections().len();
+    }
+    assert!(rejected > 0, "nothing was refused, so nothing was tested");
+}
+
+#[test]
+fn pending_command_reports_blocker() {
+    for (text, line, reason) in [
+        ("ring 4 nodes\nload 99 keys\nat 2s crash n2\nat 3s leave n2", 6, "n2: it waits for n2"),
+        ("ring 4 nodes\nload 99 keys\nat 2s crash controller\nat 3s leave n2", 6, "controller"),
+        ("ring 2 nodes\nload 99 keys\nat 2s leave n1\nat 5s leave n2", 6, "nobody would be left"),
+        ("ring 4 nodes\nload 99 keys\nat 2s crash controller\nat 3s join n9", 6, "controller"),
+        ("ring 4 nodes\nload 99 keys\nat 2s crash controller\nat 3s weight n1 2", 6, "controller"),
+        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s leave n3", 5, "n3: nobody leads"),
+        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s members n1 n3", 5, "nobody leads"),
+        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s transfer leader to n3", 5, "nobody leads"),
+        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s join n4", 5, "n4: nobody leads"),
+        ("raft 3 nodes\nat 2s crash n3\nat 3s leave n3", 5, "n3: it is off"),
+    ] {
+        let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 9s\n{text}\n")));
+        assert!(warnings.len() == 1 && warnings[0].0 == line, "{text}: {warnings:?}");
+        assert!(
+            warnings[0].1.starts_with("It has not come about by the end"),
+            "{text}: {warnings:?}"
+        );
+        assert!(warnings[0].1.contains(reason), "{text}: {warnings:?}");
+    }
+}
+
+#[test]
+fn warns_on_command_for_down_or_absent_node() {
+    for (text, line, reason) in [
+        (
+            "raft 3 nodes\nat 2s crash n3\nat 3s transfer leader to n3",
+            5,
+            "gives the hand-over up, as that node does not take it",
+        ),
+        ("raft 3 nodes\nat 3s transfer leader to n4\nat 5s join n4", 4, "when it came: n4"),
+        ("raft 3 nodes\nat 3s members n1 n2 n4\nat 5s join n4", 4, "when it came: n1 n2 n4"),
+        ("raft 3 nodes\nat 3s learner n4\nat 5s campaign n4", 5, "that node has no vote"),
+        ("raft 3 nodes\nat 3s leave n3\nat 5s transfer leader to n3", 5, "has no vote"),
+        ("raft 3 nodes\nat 3s leave n4\nat 5s join n4", 4, "was not there yet"),
+        ("ring 3 nodes\nat 3s leave n4\nat 5s join n4", 4, "was not there yet"),
+        ("range 3 nodes\nat 3s move k to n4\nat 5s join n4", 4, "n4 was not there yet"),
+        ("range 3 nodes\nat 3s crash n2\nat 4s move zz to n2", 5, "it waits for n2"),
+        ("range 3 nodes\nat 3s crash controller\nat 4s split m", 5, "the table was off"),
+    ] {
+        let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 9s\n{text}\n")));
+        assert!(warnings.len() == 1 && warnings[0].0 == line, "{text}: {warnings:?}");
+        assert!(warnings[0].1.contains(reason), "{text}: {warnings:?}");
+    }
+}
+
+#[test]
+fn completed_or_reverted_commands_do_not_warn() {
+    for text in [
+        "ring 4 nodes\nload 99 keys\nat 2s leave n2\nat 3s join n9\nat 5s weight n1 2",
+        "raft 3 nodes\nat 2s leave n2\nat 3s join n4\nat 4s members n1 n4\nat 6s transfer leader to n4",
+        "ring 4 nodes\nload 99 keys\nat 2s join n9\nat 4s leave n9",
+        "range 3 nodes\nload 99 keys\nat 2s split m\nat 3s move m to n2\nat 4s move m to n3\nat 6s merge m",
+    ] {
+        assert_eq!(warning_lines(&run_to_end(&format!("seed 1\nend 12s\n{text}\n"))), [], "{text}");
+    }
+}
+
+#[test]
+fn warnings_after_edit_match_fresh_run() {
+    let text = "seed 1\nend 6s\nraft 3 nodes\nat 1s say \"one\"\nat 2s drop n1 -> c9\n\
+                when n2 crashed  drop n1 -> c9\nat 3s crash n2\nat 4s c9: get x\nat 5s crash n2\n";
+    let mut session = run_to_end(text);
+    for (from, to) in [
+        ("at 5s crash n2\n", "at 5s crash n1\n"),
+        ("at 5s crash n1\n", "at 5s say \"two\"\nat 5s crash n2\n"),
+        ("seed 1\n", "seed 1\ntitle A line above\n"),
+    ] {
+        let edited = session.text().replace(from, to);
+        session.edit(&edited);
+        while !session.compute(10_000) {}
+        assert_eq!(session.runtime_warnings(), run_to_end(&edited).runtime_warnings(), "{edited}");
+        assert!(session.runtime_warnings().len() >= 2, "{edited}");
+    }
+}

@@ -1,0 +1,150 @@
+//! Page load: first paint against a one-line page, and time to interactive on a throttled network.
+
+use std::path::Path;
+
+use serde_json::json;
+
+use super::report_target;
+use crate::paths;
+use crate::static_server::{Encoding, StaticServer};
+use crate::webdriver::{Engine, Window};
+
+/// Loads per page, interleaved, each in a fresh browser.
+const STARTS: usize = 9;
+const MAX_FIRST_PAINT_MS: f64 = 100.0;
+
+/// A page without style, script or engine.
+const ONE_LINE: &str =
+    "<!doctype html><html lang=en><title>One line</title><p>One line.</p></html>";
+
+/// Milliseconds from the last byte of HTML to first contentful paint.
+const PAINTED: &str = "
+    const paint = () => performance.getEntriesByName('first-contentful-paint')[0];
+    while (!paint()) await new Promise((go) => setTimeout(go, 20));
+    return paint().startTime - performance.getEntriesByType('navigation')[0].responseEnd;";
+
+/// Target for the median time from the first request until the start page is interactive.
+const INTERACTIVE_MS: f64 = 2_500.0;
+const THROTTLED_LOADS: usize = 5;
+/// 10 Mbit/s.
+const BYTES_PER_SECOND: f64 = 1.25e6;
+const LATENCY_MS: u32 = 40;
+/// Approximates a phone. Reported without a target.
+const CPU_SLOWDOWN: u32 = 4;
+
+/// Records the first interactive frame and the longest task before it.
+const WATCH: &str = "
+    globalThis.longest = 0;
+    new PerformanceObserver((list) => {
+        for (const task of list.getEntries()) if (!globalThis.live) globalThis.longest = Math.max(globalThis.longest, task.duration);
+    }).observe({ type: 'longtask', buffered: true });
+    const look = () => {
+        const there = !document.getElementById('shell')
+            && document.querySelector('[data-role=hero-add]')
+            && document.querySelectorAll('.hero [data-role=storage]').length === 4;
+        // A second frame can only begin when nothing holds the page any more.
+        if (there) requestAnimationFrame(() => (globalThis.live = performance.now()));
+        else requestAnimationFrame(look);
+    };
+    look();";
+
+pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
+    let plain = paths::scratch().join("one-line");
+    paths::create_dir(&plain)?;
+    std::fs::write(plain.join("index.html"), ONE_LINE).map_err(|error| error.to_string())?;
+    let (plain, page) = (StaticServer::open(&plain)?, StaticServer::open(dist)?);
+    let mut samples = [Vec::new(), Vec::new()];
+    for _ in 0..STARTS {
+        for (site, samples) in [&plain, &page].into_iter().zip(&mut samples) {
+            let window = Window::open(Engine::Chromium)?;
+            window.resize(1440, 900)?;
+            window.navigate(&site.address())?;
+            let span = window.run_async(PAINTED, &[])?;
+            samples.push(span.as_f64().ok_or("the browser does not tell when it painted")?);
+        }
+    }
+    let [plain, page] = samples.map(SampleStats::new);
+    println!("shell: {STARTS} starts in a new Chromium, with everything on this machine");
+    let quiet = format!("{:.0} ms", plain.median);
+    println!("  {:<42} {quiet:>16}   {plain}", "one line of text, first paint after HTML");
+    let measured = format!("{:.0} ms", page.median);
+    let target = format!("under {MAX_FIRST_PAINT_MS:.0} ms; {page}");
+    let painted = report_target(
+        "  the page, first paint after HTML",
+        &measured,
+        &target,
+        page.median < MAX_FIRST_PAINT_MS,
+    );
+    println!("  at 10 Mbit/s with {LATENCY_MS} ms latency:");
+    Ok(painted & interactive(dist, Encoding::Gzip)? & interactive(dist, Encoding::Brotli)?)
+}
+
+/// Reports the time to interactive from a host that compresses with `encoding`.
+fn interactive(dist: &Path, encoding: Encoding) -> Result<bool, String> {
+    let site = StaticServer::compressed(dist, encoding)?;
+    let [time, longest_task, kilobytes] = throttled_loads(&site, 1)?;
+    let label = format!("  interactive, {encoding:?} ({:.0} kB)", kilobytes.median);
+    let target = format!(
+        "{INTERACTIVE_MS:.0} ms at most; {time}; longest task {:.0} ms",
+        longest_task.median
+    );
+    let met = report_target(
+        &label,
+        &format!("{:.0} ms", time.median),
+        &target,
+        time.median <= INTERACTIVE_MS,
+    );
+
+    let [time, ..] = throttled_loads(&site, CPU_SLOWDOWN)?;
+    let label = format!("    with a {CPU_SLOWDOWN}x slower CPU");
+    println!("{label:<44} {:>13.0} ms   {time}", time.median);
+    Ok(met)
+}
+
+/// Loads the page with a cold cache. Returns time to interactive, longest task and kB transferred.
+fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<[SampleStats; 3], String> {
+    const RESULTS: &str = "return [live, longest,
+        performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0) / 1e3]";
+    let network = json!({
+        "offline": false,
+        "latency": LATENCY_MS,
+        "downloadThroughput": BYTES_PER_SECOND,
+        "uploadThroughput": BYTES_PER_SECOND,
+    });
+    let mut samples: [Vec<f64>; 3] = Default::default();
+    for _ in 0..THROTTLED_LOADS {
+        let window = Window::open(Engine::Chromium)?;
+        window.resize(1440, 900)?;
+        window.devtools("Network.enable", &json!({}))?;
+        window.devtools("Network.emulateNetworkConditions", &network)?;
+        window.devtools("Emulation.setCPUThrottlingRate", &json!({ "rate": cpu_slowdown }))?;
+        window.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": WATCH }))?;
+        window.navigate(&site.address())?;
+        window.wait_until("globalThis.live")?;
+        let results = window.run(RESULTS, &[])?;
+        for (index, samples) in samples.iter_mut().enumerate() {
+            samples.push(results[index].as_f64().ok_or("the page reported no load timings")?);
+        }
+    }
+    Ok(samples.map(SampleStats::new))
+}
+
+struct SampleStats {
+    min: f64,
+    median: f64,
+    max: f64,
+}
+
+impl SampleStats {
+    fn new(mut all: Vec<f64>) -> Self {
+        all.sort_by(f64::total_cmp);
+        let at = |index: usize| all.get(index).copied().unwrap_or(f64::NAN);
+        Self { min: at(0), median: at(all.len() / 2), max: at(all.len().saturating_sub(1)) }
+    }
+}
+
+impl std::fmt::Display for SampleStats {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "of all starts {:.0} to {:.0} ms", self.min, self.max)
+    }
+}

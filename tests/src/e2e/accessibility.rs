@@ -1,0 +1,307 @@
+//! Accessibility: keyboard use, small screens, zoom and axe-core audits.
+
+use serde_json::Value;
+
+use super::lab::{self, LabPage};
+use super::{ANIMATIONS_SETTLED, RING, TestContext, ensure};
+use crate::webdriver::Engine;
+
+pub(super) fn works_by_keys_alone(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    lab.0.window.run("document.activeElement.blur()", &[])?;
+    lab.0.window.key("Space")?;
+    lab.until("time to pass", |lab| Ok(lab.time_micros()? > 100_000))?;
+    lab.0.window.key("Space")?;
+    lab.until("time to stand", |lab| Ok(!lab.is_playing()?))?;
+    lab.0.window.key("2")?;
+    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
+    lab.0.window.key("c")?;
+    lab.until_text_has("crash n2")?;
+    lab.0.window.key("Control+z")?;
+    lab.until("the text without it", |lab| Ok(!lab.text()?.contains("crash n2")))?;
+    lab.0.window.key("?")?;
+    lab.0.window.find("[data-role='keys']")?;
+    lab.0.window.key("Escape")?;
+    lab.until("no list of keys", |lab| {
+        Ok(lab.0.window.find_all("[data-role='keys']")?.is_empty())
+    })?;
+    // From the top of the page, Tab reaches a node, and Enter opens it.
+    let mut steps = 0;
+    loop {
+        lab.0.window.key("Tab")?;
+        let role = lab.0.window.run("return document.activeElement.dataset.role ?? ''", &[])?;
+        if role == "storage" {
+            break;
+        }
+        steps += 1;
+        ensure(steps < 80, "80 tabs do not reach a node on the stage")?;
+    }
+    lab.0.window.key("Enter")?;
+    lab.0.window.find("[data-role='node-panel']").map(drop)
+}
+
+pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.window.resize(360, 740)?;
+    // Viewport height varies by browser; these sizes give each a short and a tall phone.
+    let seen = narrow(ctx).and_then(|()| {
+        [660, 820, 900].into_iter().try_for_each(|high| panels_have_room(ctx, high))
+    });
+    ctx.window.resize(1400, 900)?;
+    seen
+}
+
+fn panels_have_room(ctx: &mut TestContext<'_>, height: u32) -> Result<(), String> {
+    ctx.window.resize(360, height)?;
+    let LabPage(ctx) = lab::open(ctx, RING)?;
+    let in_sight = "return Math.max(...[...document.querySelectorAll('.lab .side')]
+        .map(it => it.getBoundingClientRect()).map(box => Math.min(box.bottom, innerHeight) - box.top))";
+    for tab in ["results", "script"] {
+        ctx.window.run("scrollTo(0, 0)", &[])?;
+        ctx.window.click(&format!("#tab-{tab}"))?;
+        let seen = ctx.window.run_async(&format!("await {ANIMATIONS_SETTLED}; {in_sight}"), &[])?;
+        let content = format!("in a window {height} px high, {seen} px of the tab {tab} are seen");
+        ensure(seen.as_f64() >= Some(200.0), content)?;
+    }
+    Ok(())
+}
+
+/// An iframe emulates 1280x1024 at 400% zoom. There must be no horizontal scrolling and no obscured
+/// control.
+pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.reset()?;
+    let open = "const frame = document.body.appendChild(document.createElement('iframe'));
+        Object.assign(frame, { width: 320, height: 256, src: arguments[0] + '#gallery=raft-election&at=1000000' });";
+    ctx.window.run(open, &[ctx.address.clone().into()])?;
+    ctx.window.wait_until("['.editor-field', '[data-role=replica]', '[data-role=logs]'].every(it => frames[0].document.querySelector(it))")?;
+    ctx.page_started = true;
+    let script = "const page = frames[0].document;
+        const roles = ['share', 'play', 'show-results', 'replica'].map(it => `[data-role=${it}]`);
+        const covered = [...roles, '#tab-log', '.editor-field'].filter(words => {
+            const control = page.querySelector(words);
+            control.scrollIntoView({ block: 'center', inline: 'center', behavior: 'instant' });
+            const box = control.getBoundingClientRect();
+            return !control.contains(page.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
+        });
+        return [...covered, ...(page.documentElement.scrollWidth > 320 ? ['it scrolls aside'] : [])].join(', ');";
+    let wrong = ctx
+        .window
+        .run_async(&format!("await new Promise(go => setTimeout(go, 500)); {script}"), &[])?;
+    ensure(wrong == "", format!("out of reach: {wrong}"))
+}
+
+/// The start page, and a scenario of each lab at a moment, in milliseconds.
+const TOUCHED: [(&str, u64); 11] = [
+    ("", 0),
+    ("rendezvous-joins", 1_200),
+    ("paper-eight-to-nine", 1_000),
+    ("raft-election", 1_000),
+    ("ids-clock-back", 2_000),
+    ("quorum-siblings", 2_000),
+    ("txn-queue", 3_000),
+    ("storage-bug-ack", 1_000),
+    ("sql-wrong-key", 4_000),
+    ("shards-join", 3_000),
+    ("commit-by-hand", 2_000),
+];
+
+pub(super) fn touch_targets_are_large_enough(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.reset()?;
+    // Layout is similar across browsers, so the others check only the busiest lab.
+    let is_chromium = ctx.window.engine == Engine::Chromium;
+    let mut small = Vec::new();
+    for (name, millis) in TOUCHED.into_iter().filter(|it| is_chromium || it.0 == "shards-join") {
+        let args = [ctx.address.clone().into(), name.into(), (millis * 1_000).into()];
+        let found = ctx.window.run_async(include_str!("touch.js"), &args)?;
+        ctx.page_started = true;
+        small.extend(found.as_array().into_iter().flatten().map(ToString::to_string));
+    }
+    ensure(small.is_empty(), format!("under 24 pixels:\n{}", small.join("\n")))
+}
+
+/// States must stay distinguishable when forced colours remove backgrounds.
+pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
+    let window = &lab.0.window;
+    if window.engine != Engine::Chromium {
+        lab.0.notes.push("only Chromium can be told to force its colours".to_owned());
+        return Ok(());
+    }
+    window.press(".lanes")?;
+    window.find(".log-key .cell.committed")?;
+    let force = |value: &str| {
+        let features =
+            serde_json::json!({ "features": [{ "name": "forced-colors", "value": value }] });
+        window.devtools("Emulation.setEmulatedMedia", &features)
+    };
+    force("active")?;
+    let script = "if (!matchMedia('(forced-colors: active)').matches) return 'nothing is forced';
+        const look = (words) => {
+            const style = getComputedStyle(document.querySelector(words));
+            return [style.backgroundColor, style.borderBottomWidth, style.outlineStyle].join();
+        };
+        const pairs = [['.switch [aria-pressed=true]', '.switch [aria-pressed=false]'],
+            ['.log-key .cell.committed:not(.applied)', '.log-key .cell:not(.committed)']];
+        const playhead = getComputedStyle(document.querySelector('.playhead'), '::before').backgroundColor;
+        const isLost = playhead === getComputedStyle(document.body).backgroundColor;
+        return [...pairs.filter(([one, other]) => look(one) === look(other)), ...(isLost ? ['the playhead'] : [])].join('; ');";
+    let alike = window.run_async(&format!("await {ANIMATIONS_SETTLED}; {script}"), &[]);
+    force("")?;
+    let alike = alike?;
+    ensure(alike == "", format!("not to be told apart: {alike}"))
+}
+
+fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let wide = "return [innerWidth, document.documentElement.scrollWidth]";
+    ctx.open("")?;
+    let sizes = ctx.window.run(wide, &[])?;
+    ensure(
+        sizes[1].as_u64() <= sizes[0].as_u64(),
+        format!("the start page scrolls aside: {sizes}"),
+    )?;
+    let lab = lab::open(ctx, RING)?;
+    let sizes = lab.0.window.run(wide, &[])?;
+    ensure(sizes[1].as_u64() <= sizes[0].as_u64(), format!("the lab scrolls aside: {sizes}"))?;
+    lab.0.window.click("#tab-results")?;
+    lab.0.window.find("[data-role='verdicts'] li")?;
+    lab.0.window.wait_until("document.querySelector('[data-role=verdicts] li').getBoundingClientRect().bottom < innerHeight")?;
+    lab.0.window.click("[data-role='play']")?;
+    lab.until("time to pass", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.rewind()?;
+    // Controls that do not fit the playback bar must work in their new position.
+    let choose = "const course = document.querySelector('[data-role=course]');
+        const box = course.getBoundingClientRect();
+        if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== course) return 'covered';
+        course.value = course.options[course.options.length - 1].value;
+        course.dispatchEvent(new Event('change', { bubbles: true }));
+        return course.value;";
+    let chosen = lab.0.window.run(choose, &[])?;
+    ensure(chosen != "covered" && chosen != "", format!("the choice of a number is {chosen}"))?;
+    let beside = "const box = words => document.querySelector(words).getBoundingClientRect();
+        return box('[data-role=course]').bottom <= box('.lane-course svg').top + 1";
+    ensure(lab.0.window.run(beside, &[])? == true, "the choice of a number lies over its curve")?;
+    lab.0.window.click("#tab-log")?;
+    lab.0.window.find("[data-role='section-log'] .fold-body")?;
+    lab.0.window.click("[data-role='until-log']")?;
+    lab.0.window.type_text("delivered")?;
+    lab.0.window.key("Enter")?;
+    lab.until("the run to stop at an event", |lab| {
+        Ok(lab.time_micros()? > 0 && !lab.is_playing()?)
+    })?;
+    lab.0.open("#gallery=paper-eight-to-nine&view=nodes")?;
+    lab.0.window.wait_until(
+        "document.querySelectorAll('.stages [data-role=survey]:has(rect, circle)').length === 6",
+    )?;
+    captions_cover_nothing(lab.0)
+}
+
+/// On a phone the words of a caption stand below the stage's nodes and their labels.
+fn captions_cover_nothing(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let content = "n3 is off. A quarter of all keys cannot be read: there is no other copy. Wait.";
+    let lab = lab::open(ctx, &format!("{RING}at 0s say {content:?}\n"))?;
+    lab.0.window.find("[data-role='caption']")?;
+    let script = "const words = document.querySelector('[data-role=caption]').getBoundingClientRect();
+        const marks = [...document.querySelectorAll('.lab [data-node] :is(.node-disk, .node-figure)')];
+        if (!marks.length) return ['no marks'];
+        if (words.left < 0 || words.right > innerWidth) return ['the caption is cut off'];
+        const [steps, sights] = ['.steps', '.switch'].map(it => document.querySelector(it).getBoundingClientRect());
+        if (steps.right > sights.left) return ['the steps, which reach under the switch'];
+        return marks.map(it => [it.closest('[data-node]').dataset.node, it.getBoundingClientRect()])
+            .filter(([, box]) => box.bottom > words.top && box.right > words.left && box.left < words.right)
+            .map(([name]) => name);";
+    let covered = lab.0.window.run(script, &[])?;
+    ensure(covered == serde_json::json!([]), format!("the caption covers {covered}"))
+}
+
+pub(super) fn start_page_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
+    ctx.window.find("[data-scenario]")?;
+    audit(ctx)?;
+    // Negative control: axe-core must flag an image without alt text.
+    ctx.window.run("document.querySelector('main').append(new Image())", &[])?;
+    let refused = !ctx.notes.is_empty() || audit(ctx).is_err();
+    ensure(refused, "axe-core does not mind a picture without words")
+}
+
+pub(super) fn lab_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    lab.expand_section("book")?;
+    let LabPage(ctx) = lab;
+    audit_both_themes(ctx)
+}
+
+pub(super) fn history_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, super::history::STALE)?;
+    lab.0.window.click("[data-role='show-history']")?;
+    lab.0.window.find("[data-role='history-all']")?;
+    lab.0.window.run("document.querySelector('[data-role=history-intake]').open = true", &[])?;
+    lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
+    lab.0.window.find(".history-detail h2")?;
+    let LabPage(ctx) = lab;
+    audit_both_themes(ctx)
+}
+
+pub(super) fn placement_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, super::placement::PLACEMENT_SCENARIO)?;
+    for name in ["where", "keys", "ids", "compare"] {
+        lab.expand_section(name)?;
+    }
+    lab.0.window.click("[data-role='where-key']")?;
+    lab.0.window.type_text("k")?;
+    lab.0.window.find("[data-role='key-mark']")?;
+    lab.0.window.click("[data-role='id-bench'] .button")?;
+    lab.0.window.click("[data-role='compare-start']")?;
+    lab.0.window.find("[data-role='compare-csv']")?;
+    let LabPage(ctx) = lab;
+    audit_both_themes(ctx)
+}
+
+pub(super) fn raft_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
+    lab.0.window.press(".lanes")?;
+    lab.until("a later moment", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.0.window.press("[data-role='replica'][data-node='n2'] .node-disk")?;
+    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
+    let LabPage(ctx) = lab;
+    audit_both_themes(ctx)
+}
+
+pub(super) fn audit_both_themes(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    audit(ctx)?;
+    ctx.window.run("document.documentElement.dataset.theme = 'dark'", &[])?;
+    audit(ctx)
+}
+
+/// Fails on any axe-core violation.
+pub(super) fn audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let modules = xtask::tools::NpmPackage::AXE.install();
+    let axe = match modules.and_then(|dir| xtask::shell::read(&dir.join("axe-core/axe.min.js"))) {
+        Ok(axe) => axe,
+        Err(error) => {
+            ctx.notes.push(format!("skipped axe-core: {error:#}"));
+            return Ok(());
+        }
+    };
+    ctx.window.run(&axe, &[])?;
+    // Contrast is meaningless during a theme transition.
+    ctx.window.run_async(&format!("await {ANIMATIONS_SETTLED}"), &[])?;
+    let found = ctx.window.run_async(
+        "const found = await axe.run(document, { resultTypes: ['violations'] });
+         return found.violations.map(one =>
+           `${one.id} (${one.impact}): ${one.help}: ${one.nodes.slice(0, 4).map(node =>
+             `${node.target} ${node.any[0]?.message ?? ''}`).join(' | ')}`);",
+        &[],
+    )?;
+    let found: Vec<&str> =
+        found.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    ensure(
+        found.is_empty(),
+        format!("axe-core finds {}:\n    {}", found.len(), found.join("\n    ")),
+    )
+}
+
+pub(super) fn key_advisor_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("#choose-key")?;
+    ctx.window.click("[data-role='choose-example']")?;
+    ctx.window.find("[data-role='choose-answer'] tbody tr")?;
+    audit_both_themes(ctx)
+}

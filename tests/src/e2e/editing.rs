@@ -1,0 +1,125 @@
+//! Scenario editing: UI actions, undo, diagnostics and branches.
+
+use super::lab;
+use super::{RING, TestContext, ensure};
+
+pub(super) fn crashes_by_click(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    lab.0.window.press(".lanes")?;
+    lab.until("a later moment", |lab| Ok(lab.time_micros()? > 0))?;
+    let before = lab.text()?;
+    lab.select_node("n2")?;
+    lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
+    lab.until_text_has("crash n2")?;
+    ensure(lab.text()?.lines().count() > before.lines().count(), "the text has no more lines")?;
+    lab.until("n2 to be crashed", |lab| Ok(lab.node_state("n2")?.contains("crashed")))?;
+    lab.0.window.click("[data-role='node-panel'] [data-role='cut']")?;
+    lab.0.window.click("[data-role='node-panel'] [data-role='heal']")?;
+    lab.until_text_has("heal")?;
+    lab.0.window.click("[data-role='undo']")?;
+    lab.0.window.click("[data-role='undo']")?;
+    lab.0.window.click("[data-role='undo']")?;
+    lab.until("the old text", |lab| Ok(lab.text()? == before))?;
+    lab.until("n2 to be up again", |lab| Ok(!lab.node_state("n2")?.contains("crashed")))?;
+    lab.0.window.click("[data-role='redo']")?;
+    lab.until_text_has("crash n2")
+}
+
+pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    lab.set_text(&format!("{RING}at 2s crsh n2\n"))?;
+    lab.0.window.find("[data-role='problems'] li")?;
+    lab.0.window.click("[data-role='did-you-mean']")?;
+    lab.until_text_has("at 2s crash n2")?;
+    lab.until("no problem", |lab| {
+        Ok(lab.0.window.find_all("[data-role='problems'] li")?.is_empty())
+    })?;
+    // An oversized paste is rejected before layout.
+    let before = lab.text()?;
+    let paste = "const field = document.querySelector('.editor-field');
+        const data = 'at 1s crash n1\\n'.repeat(1e5), inputType = 'insertFromPaste';
+        const wish = { data, inputType, bubbles: true, cancelable: true };
+        return field.dispatchEvent(new InputEvent('beforeinput', wish));";
+    ensure(lab.0.window.run(paste, &[])? == false, "a paste of 1500 kB is taken in")?;
+    let error = lab.0.window.find("[data-role='problems'] [role='alert']")?;
+    let content = lab.0.window.text(&error)?;
+    ensure(content.contains("at most 256 kB"), format!("of a great paste it is said {content:?}"))?;
+    ensure(lab.text()? == before, "the text is another although nothing was taken in")
+}
+
+pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    let before = lab.text()?;
+    lab.expand_section("book")?;
+    lab.0.window.click("[data-role='book-find']")?;
+    lab.0.window.type_text("without a word")?;
+    lab.until("one word", |lab| Ok(lab.0.window.find_all(".book-line")?.len() == 1))?;
+    lab.0.window.click(".book-line")?;
+    lab.until_text_has("at 2s    crash n2")?;
+    let seen = "return (({ scrollTop, clientHeight, scrollHeight }) =>
+        scrollTop + clientHeight >= scrollHeight - 2)(document.querySelector('.editor-scroll'))";
+    lab.until("the new line in sight", |lab| Ok(lab.0.window.run(seen, &[])? == true))?;
+    lab.0.window.click("[data-role='undo']")?;
+    lab.until("the old text", |lab| Ok(lab.text()? == before))?;
+    lab.0.window.click("[data-role='book-find']")?;
+    lab.0.window.type_text(" that nobody knows")?;
+    lab.until("no word", |lab| {
+        let output = lab.0.window.run("return document.querySelector('.book').innerText", &[])?;
+        Ok(output.as_str().is_some_and(|output| output.contains("No word of the language")))
+    })
+}
+
+/// Scenarios, each with a selector unique to its lab.
+const KINDS: [(&str, &str); 5] = [
+    ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='storage']"),
+    ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab [data-role='replica']"),
+    (
+        "end 2s\nplace a: jump, 4 nodes\nload 100 keys \"k:{n}\"\n",
+        ".lab.papered .stage-drawing > g",
+    ),
+    ("end 2s\nids a: snowflake, 2 nodes, 100/s each, 50 ids\n", ".lab [data-sheet='ids']"),
+    ("title    Nothing yet\n", ".lab [data-role='blank'] button"),
+];
+
+pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    let switch_to = |at: usize| -> Result<(), String> {
+        let (text, selector) = KINDS[at];
+        lab.set_text(text)?;
+        lab.0.window.find(selector).map(drop).map_err(|error| format!("{text:?}: {error}"))?;
+        let rest = KINDS.iter().enumerate().filter(|(other, _)| *other != at);
+        for (_, (_, selector)) in rest {
+            lab.until("the old stage to go", |lab| {
+                Ok(lab.0.window.find_all(selector)?.is_empty())
+            })?;
+        }
+        Ok(())
+    };
+    for one in 0..KINDS.len() {
+        for other in one + 1..KINDS.len() {
+            switch_to(one)?;
+            switch_to(other)?;
+            switch_to(one)?;
+        }
+    }
+    lab.set_text(KINDS[4].0)?;
+    lab.0.window.click("[data-role='blank'] button:nth-of-type(4)")?;
+    lab.until_text_has("raft 5 nodes")?;
+    lab.0.window.find(".lab [data-role='replica']").map(drop)
+}
+
+pub(super) fn forks(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    lab.expand_section("branches")?;
+    lab.0.window.click("[data-role='fork']")?;
+    lab.0.window.find(".branch")?;
+    lab.set_text(&format!("{RING}at 2s crash n2\n"))?;
+    lab.until_text_has("crash n2")?;
+    lab.0.window.click("[data-role='branch-compare']")?;
+    lab.0.window.find("[data-role='beside'] [data-role='storage']")?;
+    let difference = lab.0.window.find("[data-role='difference'] .events li")?;
+    let content = lab.0.window.text(&difference)?;
+    ensure(!content.is_empty(), "the branches part, but the page does not say where")?;
+    lab.0.window.click("[data-role='branch-open']")?;
+    lab.until("the text of the branch", |lab| Ok(!lab.text()?.contains("crash n2")))
+}

@@ -1,0 +1,120 @@
+//! User text must not inject markup or disturb bidirectional text order.
+
+use serde_json::{Value, json};
+
+use super::{TestContext, ensure, lab};
+
+/// XSS payloads that set a global if executed.
+const IMAGE: &str = "<img src=x onerror=globalThis.hurt=1>";
+const SCRIPT: &str = "</p></text></title><script>globalThis.hurt=1</script>";
+/// A key in Hebrew and a title in Arabic, each with numbers beside it.
+const KEY: &str = "שלום";
+const WORDS: &str = "مرحبا 12 and 34";
+
+fn text() -> String {
+    format!(
+        "title    {IMAGE} {WORDS}\n\
+         summary  {SCRIPT} {WORDS}\n\
+         seed     7\n\
+         end      4s\n\
+         raft     {KEY}: 3 nodes\n\
+         at 1s    c1: put \"{IMAGE}\" \"{SCRIPT}\"\n\
+         at 1500ms c1: put \"{KEY}\" 12\n\
+         at 2s    c1: get \"{KEY}\"\n\
+         at 3s    say \"{SCRIPT}{IMAGE} {WORDS}\"\n\
+         expect   linearizable\n"
+    )
+}
+
+const FIND_INJECTIONS: &str = "const found = [...document.querySelectorAll(
+        'img[src=x], [onerror], [onload], a[href^=\"javascript:\" i]')].map(it => it.outerHTML);
+    for (const script of document.scripts) if (script.textContent.includes('hurt')) found.push(script.outerHTML);
+    if (globalThis.hurt) found.push('a script has run');
+    return found;";
+
+/// Finds words rendered out of logical order, except within the user strings passed as arguments.
+const FIND_MISORDERED_WORDS: &str = "const lines = new Map();
+    const lineOf = (it) => {
+        if (it.closest('svg')) return it.closest('text');
+        while (getComputedStyle(it).display === 'inline') it = it.parentElement;
+        return it;
+    };
+    const walk = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+    for (let node; (node = walk.nextNode());) {
+        if (node.parentElement.closest('.editor, script, style, noscript, title, .hidden-words')) continue;
+        const line = lineOf(node.parentElement);
+        if (!lines.has(line)) lines.set(line, []);
+        for (const word of node.data.matchAll(/[A-Za-z0-9]+|[\\u0590-\\u08ff]+/g)) {
+            const range = document.createRange();
+            range.setStart(node, word.index);
+            range.setEnd(node, word.index + word[0].length);
+            const box = range.getBoundingClientRect();
+            if (box.width) lines.get(line).push({ word: word[0], box, node });
+        }
+    }
+    const own = (node) => arguments[0].some(text => text.includes(node.data.trim()) || node.data.includes(text));
+    const foreign = ({ word }) => word > '\\u0590';
+    const astray = [];
+    let seen = 0;
+    for (const words of lines.values()) for (let at = 1; at < words.length; at++) {
+        const [before, after] = [words[at - 1], words[at]];
+        if (foreign(before) === foreign(after)) continue;
+        if (before.node === after.node && own(before.node)) continue;
+        if (Math.abs(before.box.top - after.box.top) > 4) continue;
+        seen += 1;
+        if (after.box.left < before.box.right - 1)
+            astray.push(`${after.word} before ${before.word} in ${after.node.data}`);
+    }
+    return [seen, astray];";
+
+pub(super) fn stays_text(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let text = text();
+    let lab = lab::open(ctx, &text)?;
+    lab.expand_section("log")?;
+    lab.0.window.key("End")?;
+    lab.until("the end", |lab| Ok(lab.time_micros()? == 4_000_000))?;
+    let shown = "return [document.querySelector('h1').textContent, document.title,
+        document.querySelector('[data-role=caption]')?.textContent ?? '']";
+    lab.until("the words as they are written", |lab| {
+        let shown = lab.0.window.run(shown, &[])?;
+        let has =
+            |at: usize, content: &str| shown[at].as_str().is_some_and(|it| it.contains(content));
+        Ok(has(0, IMAGE) && has(1, IMAGE) && has(2, SCRIPT) && has(2, IMAGE))
+    })?;
+    ensure_no_injection(&lab)?;
+    // The inspector and the story of a key.
+    lab.0
+        .window
+        .run("document.querySelector('#panel-log .event button, .event button')?.click()", &[])?;
+    ensure_no_injection(&lab)?;
+    let user_strings = json!([
+        format!("{IMAGE} {WORDS}"),
+        format!("{SCRIPT} {WORDS}"),
+        format!("{SCRIPT}{IMAGE} {WORDS}")
+    ]);
+    let found = lab.0.window.run(FIND_MISORDERED_WORDS, &[user_strings])?;
+    ensure(found[0].as_u64() > Some(3), format!("no words from right to left are seen: {found}"))?;
+    ensure(found[1] == json!([]), format!("words are out of order: {}", found[1]))?;
+    // A bidi override is rejected and must not affect the diagnostic.
+    lab.set_text("ring 3 nodes\nat 1s say \"a\u{202e}b\"\n")?;
+    let reads = "const words = document.querySelector('.bad .editor-said')?.firstChild;
+        if (!words) return false;
+        const left = (at) => { const range = new Range(); range.setStart(words, at); range.setEnd(words, at + 1); return range.getBoundingClientRect().left; };
+        return left(0) < left(1)";
+    lab.until("a warning from left to right", |lab| Ok(lab.0.window.run(reads, &[])? == true))?;
+    // An address may hold anything, too.
+    for state in ["#javascript:globalThis.hurt=1", &format!("#{IMAGE}&sel={IMAGE}&at={SCRIPT}")] {
+        lab.0.open(state)?;
+        lab.0.window.find("h1")?;
+        ensure_no_injection(&lab)?;
+    }
+    Ok(())
+}
+
+fn ensure_no_injection(lab: &lab::LabPage<'_, '_>) -> Result<(), String> {
+    let injections = lab.0.window.run(FIND_INJECTIONS, &[])?;
+    ensure(
+        injections == Value::Array(Vec::new()),
+        format!("of the text this came to life: {injections}"),
+    )
+}

@@ -1,0 +1,101 @@
+//! Gallery search, learning paths and the shard key advisor.
+
+use super::lab::LabPage;
+use super::{TestContext, ensure};
+
+fn text_of(ctx: &TestContext<'_>, selector: &str) -> Result<String, String> {
+    let script = "return document.querySelector(arguments[0])?.textContent ?? ''";
+    let content = ctx.window.run(script, &[selector.into()])?;
+    Ok(content.as_str().unwrap_or_default().to_owned())
+}
+
+pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
+    ctx.window.click("[data-role='gallery-find']")?;
+    ctx.window.type_text("clock lease")?;
+    let shown = "[...document.querySelectorAll('.card')].filter(card => card.offsetParent)";
+    ctx.window.wait_until(&format!("{shown}.length > 0 && {shown}.length < 10"))?;
+    let count = text_of(ctx, "[data-role='gallery-count']")?;
+    ensure(count.contains(" of "), format!("the count says {count:?}"))?;
+    ctx.window.type_text(" nothing at all")?;
+    ctx.window.wait_until(&format!("{shown}.length == 0"))?;
+    ctx.window.click(".path li a[href='#gallery=raft-election']")?;
+    let lab = LabPage(ctx);
+    lab.await_open()?;
+    lab.0.window.wait_until("!location.hash.includes('gallery=') && location.hash.length > 40")?;
+    lab.0.window.click("[data-role='next-step']")?;
+    lab.0
+        .window
+        .wait_until("document.querySelector('.header h1').textContent == 'The leader falls'")?;
+    lab.0.window.back()?;
+    lab.0
+        .window
+        .wait_until("document.querySelector('.header h1').textContent == 'A first election'")
+}
+
+/// Simulates dropping a CSV file.
+const DROP: &str = "
+    const lines = ['order,tenant,region'];
+    for (let row = 0; row < 4000; row++) lines.push(`${row},t${row * 7 % 311},r${row % 3}`);
+    const data = new DataTransfer();
+    data.items.add(new File([lines.join('\\n')], 'orders.csv'));
+    document.querySelector('.choose')
+        .dispatchEvent(new DragEvent('drop', { dataTransfer: data, bubbles: true, cancelable: true }));";
+
+pub(super) fn chooses_a_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("#choose-key")?;
+    ctx.window.click("[data-role='choose-example']")?;
+    let answer = "[data-role='choose-answer'] h2";
+    ctx.window
+        .wait("the answer", || Ok((text_of(ctx, answer)? == "Shard by shop_id.").then_some(())))?;
+    ctx.window.run(DROP, &[])?;
+    ctx.window.wait("a line for each column", || {
+        let output = text_of(ctx, "[data-role='choose-answer'] caption")?;
+        Ok(output.contains("All 4,000 rows of orders.csv").then_some(()))
+    })?;
+    // The uploaded table survives a round trip to the lab.
+    ctx.window.click("[data-role='choose-answer'] tbody a")?;
+    ctx.window.wait("the keys of the table", || {
+        let script = "return document.querySelector('.lab') && !document.querySelector('[data-role=missing-file]')
+            && document.querySelector('.notice')?.textContent.includes('4,000 keys of orders.csv')";
+        Ok((ctx.window.run(script, &[])? == true).then_some(()))
+    })?;
+    ctx.window.back()?;
+    ctx.window.wait("the table again", || {
+        let output = text_of(ctx, "[data-role='choose-answer'] caption")?;
+        Ok(output.contains("All 4,000 rows of orders.csv").then_some(()))
+    })?;
+    // The query mix determines the recommendation; unknown columns are reported.
+    let field = "[data-role='choose-queries']";
+    let write = |content: &str| {
+        ctx.window.run(&format!("document.querySelector(\"{field}\").select()"), &[])?;
+        ctx.window.type_text(content)
+    };
+    write("tenant 90%, order 10%")?;
+    ctx.window
+        .wait("the tenant", || Ok((text_of(ctx, answer)? == "Shard by tenant.").then_some(())))?;
+    write("tenant 10%, order 90%")?;
+    ctx.window
+        .wait("the order", || Ok((text_of(ctx, answer)? == "Shard by order.").then_some(())))?;
+    ctx.window.click("[aria-label='Sort by Values']")?;
+    ctx.window.wait_until("document.querySelector('[aria-sort=ascending]') && !document.querySelector('.chosen tbody tr').classList.contains('best')")?;
+    ctx.window.click("[data-role='choose-pairs']")?;
+    ctx.window.wait_until(
+        "document.querySelector('.chosen tbody').textContent.includes('order + tenant')",
+    )?;
+    write("shop 10%")?;
+    ctx.window.wait("what is wrong", || {
+        Ok(text_of(ctx, ".choose [role='alert']")?.contains("no column “shop”").then_some(()))
+    })?;
+    ensure(text_of(ctx, answer)? == "Shard by order.", "a mistake took the answer away")?;
+    // With only a schema, the advisor must say that its inputs are synthetic.
+    ctx.window.click(".choose-columns summary")?;
+    ctx.window.click("textarea[data-role='choose-columns']")?;
+    ctx.window
+        .type_text("CREATE TABLE t (id int PRIMARY KEY, tenant text, price numeric(9, 2))")?;
+    ctx.window.click("[data-role='choose-invent']")?;
+    ctx.window.wait("an answer for invented rows", || {
+        let output = text_of(ctx, answer)?;
+        Ok(output.starts_with("If the queries are as guessed: shard by").then_some(()))
+    })
+}

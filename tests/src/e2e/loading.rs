@@ -1,0 +1,191 @@
+//! Loading the page: slow, damaged and missing files, updates, offline mode and the CSP.
+
+use std::time::Duration;
+
+use shardlab::session::encode_link;
+
+use super::lab::LabPage;
+use super::{RING, TestContext, ensure};
+use crate::static_server::{FAULT_PREFIX, GO_OFFLINE, GO_ONLINE, REDEPLOY};
+use crate::webdriver::Engine;
+
+const LOADER_STATUS: &str = "document.getElementById('shell-said')?.textContent ?? ''";
+
+const OF_EACH_LAB: [&str; 11] = [
+    "raft-election",
+    "quorum-levels",
+    "ids-snowflake-limit",
+    "storage-engines",
+    "sql-joins",
+    "sql-products",
+    "shards-join",
+    "regions",
+    "commit-two-phase",
+    "txn-read-skew",
+    "paper-eight-to-nine",
+];
+
+const STARTS: u32 = 20;
+
+impl TestContext<'_> {
+    /// Opens the page with a fault injected into files whose names end in `files`.
+    pub(super) fn open_with_fault(
+        &mut self,
+        fault: &str,
+        files: &str,
+        state: &str,
+    ) -> Result<(), String> {
+        self.reset()?;
+        self.window.navigate(&self.host_url(&format!("{FAULT_PREFIX}{fault}/{files}/{state}")))
+    }
+
+    pub(super) fn wait_for_status(&self, content: &str) -> Result<(), String> {
+        let expression = format!("({LOADER_STATUS}).includes({content:?})");
+        self.window.wait_until(&expression).map_err(|error| {
+            let output =
+                self.window.run(&format!("return {LOADER_STATUS}"), &[]).unwrap_or_default();
+            format!("{error}; it says {output}")
+        })
+    }
+}
+
+pub(super) fn shows_progress(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open_with_fault("stalled", "wasm", "")?;
+    let fraction = "new DOMMatrix(document.getElementById('shell-done').style.transform).a";
+    ctx.window.wait_until(&format!("Math.abs({fraction} - 0.5) < 0.01"))?;
+    ctx.wait_for_status("No data received")?;
+    ctx.window.find(".hero [data-role=storage]").map(drop)
+}
+
+/// Detects intermittent hangs at startup.
+pub(super) fn starts_each_time(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    for start in 1..=STARTS {
+        ctx.open("").map_err(|error| format!("start {start} of {STARTS}: {error}"))?;
+    }
+    Ok(())
+}
+
+pub(super) fn every_lab_plays(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    for name in OF_EACH_LAB {
+        ctx.open(&format!("#gallery={name}"))?;
+        let lab = LabPage(ctx);
+        lab.await_open()?;
+        // Some play by themselves.
+        if !lab.is_playing()? {
+            lab.0.window.click("[data-role='play']")?;
+        }
+        lab.until("time to pass", |lab| Ok(lab.time_micros()? > 0))?;
+    }
+    Ok(())
+}
+
+pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    // WebKit ends the stream without an error when the connection drops.
+    let dropped = if ctx.window.engine == Engine::WebKit {
+        "incomplete or damaged"
+    } else {
+        "could not be loaded"
+    };
+    let cases = [
+        ("gone", "wasm", "could not be loaded"),
+        ("gone", "js", "could not be loaded"),
+        ("cut", "wasm", "incomplete or damaged"),
+        ("other", "js", "different builds"),
+        ("dropped", "wasm", dropped),
+        ("late", "js", "No data received"),
+    ];
+    let link = encode_link(RING);
+    for (fault, files, content) in cases {
+        ctx.open_with_fault(fault, files, &format!("#{link}"))?;
+        ctx.wait_for_status(content).map_err(|error| format!("{fault} {files}: {error}"))?;
+        if fault == "late" {
+            // It was only slow.
+            LabPage(ctx).await_open()?;
+            continue;
+        }
+        ctx.window.find(".shell-load button")?;
+        let recovered = "return document.querySelector('.shell-load textarea')?.value";
+        let recovered = ctx.window.run(recovered, &[])?;
+        ensure(recovered == RING, format!("{fault} {files}: of the link there is {recovered}"))?;
+    }
+    Ok(())
+}
+
+pub(super) fn starts_without_a_connection(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
+    let supported = "return 'serviceWorker' in navigator";
+    if ctx.window.run(supported, &[])? == false {
+        ctx.notes.push("this engine has no service workers".to_owned());
+        return Ok(());
+    }
+    ctx.window.wait_until("navigator.serviceWorker.controller")?;
+    let host = |path: &str| ctx.host_url(path);
+    let (off, on, renew) = (host(GO_OFFLINE), host(GO_ONLINE), host(REDEPLOY));
+    let fetch = "await fetch(arguments[0])";
+    let build = "return document.querySelector('link[rel=engine]').dataset.build";
+    let first = ctx.window.run(build, &[])?;
+    ctx.window.run_async(fetch, &[off.into()])?;
+    let link = encode_link(RING);
+    let offline = ctx.window.navigate(&format!("{}?x#{link}", ctx.address)).and_then(|()| {
+        let lab = LabPage(ctx);
+        lab.await_open()?;
+        lab.until_text_has("Four nodes")?;
+        lab.0.window.click(".wordmark")?;
+        lab.0.window.find(".card-measured strong").map(drop)
+    });
+    // The next load must switch to the new build atomically.
+    ctx.window.run_async(fetch, &[renew.into()])?;
+    let renewed = ctx.reopen("").and_then(|()| {
+        let second = ctx.window.run(build, &[])?;
+        ensure(first != second, format!("the page is still of the build {first}"))?;
+        ctx.window.find(".hero [data-role=storage]").map(drop)
+    });
+    ctx.window.run_async(fetch, &[on.into()])?;
+    offline.and(renewed)
+}
+
+pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = super::lab::open(ctx, RING)?;
+    let window = &lab.0.window;
+    // As much as a run of a million events takes.
+    let grow = "(await wasmBindings.default()).memory.grow(3000); window.isOld = true;
+        setTimeout(() => { location.hash = ''; }, 200)";
+    window.run_async(grow, &[])?;
+    window.wait_until("!window.isOld && document.querySelector('.hero [data-role=storage]')")?;
+    let size = "return (await wasmBindings.default()).memory.buffer.byteLength";
+    let bytes = window.run_async(size, &[])?.as_u64().unwrap_or(u64::MAX);
+    ensure(bytes < 64 << 20, format!("the start page holds {bytes} bytes"))
+}
+
+pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
+    let refused = "const refused = [];
+        document.addEventListener('securitypolicyviolation', it => refused.push(it.violatedDirective));
+        const script = document.createElement('script');
+        script.textContent = 'window.ran = true';
+        document.body.append(script);
+        await new Promise(go => setTimeout(go, 200));
+        return [window.ran ?? false, refused.length]";
+    let refused = ctx.window.run_async(refused, &[])?;
+    ensure(refused == serde_json::json!([false, 1]), format!("a strange script: {refused}"))?;
+    if ctx.window.engine != Engine::Chromium {
+        return Ok(());
+    }
+    // Only Chromium exposes violations that precede the listener.
+    drop(ctx.window.console());
+    for text in [
+        RING,
+        super::raft::RAFT_SCENARIO,
+        super::placement::PLACEMENT_SCENARIO,
+        super::history::STALE,
+    ] {
+        ctx.open(&format!("#{}", encode_link(text)))?;
+        LabPage(ctx).await_open()?;
+        std::thread::sleep(Duration::from_millis(500));
+        let output = ctx.window.console();
+        let output: Vec<_> =
+            output.iter().filter(|line| line.contains("Content Security")).collect();
+        ensure(output.is_empty(), format!("the page breaks its own policy: {output:?}"))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,286 @@
+//! The placement lab: dragging, strategy comparison and key files.
+
+use super::lab;
+use super::{TestContext, ensure};
+
+pub(super) const PLACEMENT_SCENARIO: &str = "\
+title    On paper
+seed     7
+place    a: ring, 4 nodes, 20 vnodes
+place    b: slots, 4 nodes
+place    c: range, 4 nodes
+place    d: jump, 4 nodes
+load     2000 keys \"user:{n}\"
+";
+
+const FILE: &str = "\
+title    From a file
+seed     7
+place    a: jump, 4 nodes
+load     file \"users.csv\" column \"user id\"
+";
+
+/// Keys that are placed again and again, which takes seconds.
+const LONG: &str = "\
+title    A long way
+seed     7
+end      9s
+place    a: rendezvous, 300 nodes
+load     60000 keys \"user:{n}\"
+every    100ms from 1s until 5s weight n1 2
+";
+
+const DRAG: &str = "
+    const [from, to, x, y] = arguments;
+    const middle = (box) => [box.left + box.width / 2, box.top + box.height / 2];
+    const element = document.querySelector(from);
+    const start = middle(element.getBoundingClientRect());
+    const end = to ? middle(document.querySelector(to).getBoundingClientRect()) : [x, y];
+    const say = (kind, at) => element.dispatchEvent(new PointerEvent(kind, {
+        bubbles: true, pointerId: 1, button: 0, clientX: at[0], clientY: at[1] }));
+    element.setPointerCapture = () => {};
+    say('pointerdown', start); say('pointermove', end); say('pointerup', end);";
+
+pub(super) fn drags(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
+    lab.0.window.find("[data-role='survey-node'][data-node='a.n4']")?;
+    let drawn = lab.0.window.find_all("[data-role='survey']")?.len();
+    ensure(drawn == 4, format!("{drawn} of 4 surveys are drawn"))?;
+    let ring = "[data-cluster='0'] [data-role='survey-ground']";
+    lab.0.window.run(DRAG, &["[data-role='add-node']".into(), ring.into()])?;
+    lab.until_text_has("join n5\n")?;
+    lab.until("n5 everywhere", |lab| {
+        Ok(lab.0.window.find_all("[data-role='survey-node'][data-node$='.n5']")?.len() == 4)
+    })?;
+    let node = "[data-role='survey-node'][data-node='a.n2']";
+    lab.0.window.run(DRAG, &[node.into(), "".into(), 2.into(), 2.into()])?;
+    lab.until_text_has("leave n2")?;
+    lab.until("n2 to be gone", |lab| {
+        Ok(lab.0.window.find_all("[data-role='survey-node'][data-node$='.n2']")?.is_empty())
+    })
+}
+
+/// Where the middle of an element is, and its width.
+const MIDDLE: &str = "const box = document.querySelector(arguments[0]).getBoundingClientRect();
+    return [box.left + box.width / 2, box.top + box.height / 2, box.width];";
+
+pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, "seed 7\nplace a: ring, 6 nodes, 20 vnodes\nload 500 keys\n")?;
+    let ring = "[data-role='survey-ground']";
+    lab.0.window.find(ring)?;
+    let place = |selector: &str| -> Result<[f64; 3], String> {
+        let found = lab.0.window.run(MIDDLE, &[selector.into()])?;
+        let number = |at: usize| found[at].as_f64().ok_or_else(|| format!("no place: {found}"));
+        Ok([number(0)?, number(1)?, number(2)?])
+    };
+    let [x, y, width] = place(ring)?;
+    let along = |from: (f64, f64), to: (f64, f64)| -> Vec<(f64, f64)> {
+        let at = |step: f64| (from.0 + (to.0 - from.0) * step, from.1 + (to.1 - from.1) * step);
+        (0..=8).map(|step| at(f64::from(step) / 8.0)).collect()
+    };
+    let listen = "window.touched = 0; window.cancelled = 0;
+        addEventListener('pointerdown', (event) => (touched += event.pointerType === 'touch'), true);
+        addEventListener('pointercancel', () => (cancelled += 1), true);";
+    lab.0.window.run(listen, &[])?;
+    // Pinch vertically, where the browser would otherwise scroll.
+    let (near, far) = (width * 0.1, width * 0.45);
+    let apart = [along((x, y - near), (x, y - far)), along((x, y + near), (x, y + far))];
+    let tried = lab.0.window.touch(&apart);
+    if tried.is_err() || lab.0.window.run("return touched", &[])? == 0 {
+        lab.0.notes.push("this engine's driver has no fingers".to_owned());
+        return Ok(());
+    }
+    let zoom = |lab: &lab::LabPage<'_, '_>| -> Result<f64, String> {
+        let script = "return parseFloat(document.querySelector('[data-role=zoom]').textContent)";
+        Ok(lab.0.window.run(script, &[])?.as_f64().unwrap_or(1.0))
+    };
+    lab.until("a closer look", |lab| Ok(zoom(lab)? >= 3.0))?;
+    let together = [along((x - far, y), (x - near, y)), along((x + far, y), (x + near, y))];
+    for _ in 0..3 {
+        lab.0.window.touch(&together)?;
+    }
+    lab.until("a look from afar", |lab| Ok(zoom(lab)? < 1.5))?;
+    let [node_x, node_y, _] = place("[data-role='survey-node'][data-node='a.n2'] .node-disk")?;
+    lab.0.window.touch(&[along((node_x, node_y), (4.0, node_y))])?;
+    lab.until_text_has("leave n2")?;
+    let cancelled = lab.0.window.run("return cancelled", &[])?;
+    ensure(cancelled == 0, format!("the browser took {cancelled} fingers for its own"))
+}
+
+pub(super) fn rewind_cancels_pending_seek(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, LONG)?;
+    let waits = |lab: &lab::LabPage<'_, '_>| {
+        Ok(!lab.0.window.find_all("[data-role='preparing']")?.is_empty())
+    };
+    lab.until("the start", |lab| waits(lab).map(|waits| !waits))?;
+    // Seeking to the end is slow; rewinding must not wait for it.
+    lab.0.window.run("document.querySelector('[data-role=playhead]').focus()", &[])?;
+    lab.0.window.key("End")?;
+    lab.until("word of the way", waits)?;
+    lab.0.window.click("[data-role='to-start']")?;
+    lab.until("no word of a way that nobody goes", |lab| waits(lab).map(|waits| !waits))
+}
+
+pub(super) fn compares(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
+    lab.0.window.click("[data-role='compare-start']")?;
+    lab.until("a row for each survey", |lab| {
+        Ok(lab.0.window.find_all(".compare-table tbody tr")?.len() == 4)
+    })?;
+    let filled = "return [...document.querySelectorAll('.compare-table td')].every((cell) => cell.textContent)";
+    ensure(lab.0.window.run(filled, &[])? == true, "a cell is empty")?;
+    let first = "document.querySelector('.compare-table tbody tr').dataset.survey";
+    lab.0.window.run("document.querySelectorAll('[data-role=compare-sort]')[6].click()", &[])?;
+    lab.until("the least memory first", |lab| {
+        Ok(lab.0.window.run(&format!("return {first}"), &[])? == "d")
+    })?;
+    let taken = "const taken = [];
+        const create = URL.createObjectURL;
+        URL.createObjectURL = (blob) => { blob.text().then((text) => (window.taken = text)); return create.call(URL, blob); };
+        document.querySelector('[data-role=compare-markdown]').click();";
+    lab.0.window.run(taken, &[])?;
+    lab.0.window.wait_until("(window.taken || '').startsWith('| name | strategy |')")?;
+    lab.0.window.click("[data-role='compare-all']")?;
+    lab.until_text_has("place    maglev: maglev")
+}
+
+pub(super) fn follows_a_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
+    lab.expand_section("where")?;
+    lab.0.window.click("[data-role='where-key']")?;
+    lab.0.window.type_text("user:42")?;
+    lab.until("where it goes", |lab| {
+        Ok(lab.0.window.find_all("[data-role='where-one']")?.len() == 9)
+    })?;
+    let same = "const told = document.querySelector(`[data-role=where-one][data-rule=a]`).dataset.owner;
+        return !!told && document.querySelector('[data-cluster=\"0\"] [data-role=key-mark]')?.dataset.owner === told";
+    lab.until("the same owner on the stage", |lab| Ok(lab.0.window.run(same, &[])? == true))
+}
+
+const UPLOAD_FILE: &str = "
+    const field = document.querySelector('[data-role=missing-file] [data-role=file]');
+    const files = new DataTransfer();
+    files.items.add(new File([arguments[0]], 'users.csv'));
+    field.files = files.files;
+    field.dispatchEvent(new Event('change', { bubbles: true }));";
+
+pub(super) fn reads_a_file(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, FILE)?;
+    lab.0.window.run("caches.delete('shardlab-files')", &[])?;
+    lab.0.window.find("[data-role='missing-file']")?;
+    lab.0.window.run(UPLOAD_FILE, &["".into()])?;
+    lab.until("word of the empty file", |lab| notice_contains(lab, "is empty"))?;
+    lab.0
+        .window
+        .run(UPLOAD_FILE, &["id,user id\n1,ann\n2,\"bob, \"\"the\n2nd\"\"\"\n3,carol\n".into()])?;
+    lab.until("word of three keys", |lab| notice_contains(lab, "3 keys"))?;
+    lab.until("no file to miss", |lab| {
+        Ok(lab.0.window.find_all("[data-role='missing-file']")?.is_empty())
+    })?;
+    lab.0.window.reload()?;
+    lab.await_open()?;
+    // Some drivers lose Cache Storage on reload.
+    let cached = lab.0.window.run_async(HAS_CACHED_FILE, &[])? == true;
+    let seen =
+        "return document.querySelector('[data-role=survey]')?.textContent.includes('3 keys')";
+    if cached {
+        return lab.until("the kept file", |lab| Ok(lab.0.window.run(seen, &[])? == true));
+    }
+    lab.0.notes.push("this engine's session keeps no files".to_owned());
+    lab.0.window.find("[data-role='missing-file']").map(drop)
+}
+
+pub(super) fn takes_another_column(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open_with_params(
+        ctx,
+        "place jump, 4 nodes\nat 1s join n5\nvary nodes 2 3\n",
+        "&view=results",
+    )?;
+    let window = lab.0.window;
+    lab.expand_section("keys")?;
+    window.find("[data-role='keys'] [data-role='file']")?;
+    let rows: Vec<String> = (0..99).map(|row| format!("{row},t\n")).collect();
+    window.run(
+        &UPLOAD_FILE.replace("missing-file", "keys"),
+        &[format!("id,tenant\n{}", rows.concat()).into()],
+    )?;
+    // All rows are of one tenant, so that the fullest of three nodes and the new one has four times the mean.
+    for (place, column, balance) in [(2, "tenant", "4"), (1, "id", "1.")] {
+        let button = format!("[data-role='columns'] button:nth-of-type({place})");
+        window.find(&button)?;
+        window.run("document.querySelector(arguments[0]).click()", &[button.as_str().into()])?;
+        lab.until_text_has(&format!("column \"{column}\""))?;
+        window.find(&format!("{button}[aria-pressed='true']"))?;
+        let cell = "document.querySelector('[data-role=curves] [data-value=\"3\"] td')";
+        window.wait_until(&format!("{cell}?.textContent.startsWith('{balance}')"))?;
+    }
+    // Key movements are shown regardless of the playhead.
+    lab.rewind()?;
+    window.find(".results [data-role='moves']").map(drop)
+}
+
+pub(super) fn id_card_is_whole(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let overflow =
+        "const bottom = css => document.querySelector(css).getBoundingClientRect().bottom;
+        return bottom('[data-sheet=ids]') - bottom('.sheets')";
+    // Firefox clamps its window to 500 pixels, which is wide enough for two narrow cards.
+    for width in [390, 500] {
+        ctx.window.resize(width, 800)?;
+        // The card grows as nodes generate their first IDs, so measure it paused and complete.
+        ctx.open("#gallery=ids-shard-inside&at=3000000")?;
+        ctx.window.find("[data-sheet='ids']:first-child .latest li:nth-child(8)")?;
+        let cut = ctx.window.run(overflow, &[])?.as_f64().unwrap_or(f64::NAN);
+        ensure(cut <= 0.0, format!("at width {width}, {cut} pixels of the card are cut off"))?;
+    }
+    ctx.window.resize(1400, 900)
+}
+
+const HAS_CACHED_FILE: &str =
+    "const ask = async () => (await (await caches.open('shardlab-files')).keys()).length > 0;
+    return await Promise.race([ask(), new Promise(go => setTimeout(go, 10000, false))]);";
+
+fn notice_contains(lab: &lab::LabPage<'_, '_>, content: &str) -> Result<bool, String> {
+    let script =
+        "return document.querySelector('[data-role=notice]').textContent.includes(arguments[0])";
+    Ok(lab.0.window.run(script, &[content.into()])? == true)
+}
+
+pub(super) fn works_by_keys(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
+    lab.0.window.run("document.querySelector('[data-role=add-node]').focus()", &[])?;
+    lab.0.window.key("Enter")?;
+    lab.until_text_has("join n5\n")?;
+    let node = "document.querySelector(\"[data-role=survey-node][data-node='a.n3']\").focus()";
+    lab.0.window.run(node, &[])?;
+    lab.0.window.key("Enter")?;
+    lab.0.window.find("[data-role='holding-panel'][data-node='a.n3']")?;
+    lab.0.window.run("document.querySelector('[data-role=weight]').focus()", &[])?;
+    lab.0.window.key("ArrowRight")?;
+    lab.until_text_has("weight n3 1.25")?;
+    lab.0.window.run("document.querySelector('[data-role=survey-walk]').focus()", &[])?;
+    let script =
+        "return document.querySelector('[data-role=survey-walk]').getAttribute('aria-valuetext')";
+    let value_text = |lab: &lab::LabPage<'_, '_>| {
+        lab.0.window.run(script, &[]).map(|content| content.to_string())
+    };
+    lab.until("a key with its node and its copies", |lab| {
+        let content = value_text(lab)?;
+        Ok(content.contains(" round, on n") && content.contains("copies on n"))
+    })?;
+    let first = value_text(&lab)?;
+    lab.0.window.key("ArrowRight")?;
+    lab.until("the next key", |lab| Ok(value_text(lab)? != first))?;
+    lab.0.window.find("[data-cluster='0'] [data-role='key-mark']")?;
+    lab.0.window.run("document.querySelector('[data-role=vnodes]').focus()", &[])?;
+    lab.0.window.key("ArrowRight")?;
+    lab.until_text_has("50 vnodes")
+}
+
+pub(super) fn reads_an_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
+    lab.expand_section("ids")?;
+    lab.0.window.click("[data-role='id']")?;
+    lab.0.window.type_text("1541815603606036480")?;
+    let named = "return document.querySelector('[data-role=id-reading]')?.textContent.includes('2022-06-28')";
+    lab.until("the moment in the id", |lab| Ok(lab.0.window.run(named, &[])? == true))
+}

@@ -1,0 +1,108 @@
+//! Playback: play, pause, step and seek.
+
+use super::lab::{self, LabPage};
+use super::{RING, TestContext, ensure};
+
+pub(super) fn plays_and_pauses(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    lab.0.window.click("[data-role='play']")?;
+    lab.until("time to pass", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.pause()?;
+    let paused_at = lab.time_micros()?;
+    std::thread::sleep(std::time::Duration::from_millis(300));
+    ensure(lab.time_micros()? == paused_at, "time goes on although it is paused")
+}
+
+pub(super) fn steps(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    for _ in 0..5 {
+        lab.0.window.click("[data-role='step-message']")?;
+    }
+    lab.until("the fifth message", |lab| Ok(lab.time_micros()? > 0))?;
+    let at = lab.time_micros()?;
+    lab.0.window.click("[data-role='step-event']")?;
+    lab.until("the next event", |lab| Ok(lab.time_micros()? >= at))?;
+    for _ in 0..6 {
+        lab.0.window.click("[data-role='step-back']")?;
+    }
+    lab.until("earlier events", |lab| Ok(lab.time_micros()? <= at))
+}
+
+pub(super) fn seeks(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    // The middle of the lanes, with the mouse.
+    lab.0.window.press(".lanes")?;
+    lab.until("the middle of the run", |lab| near(lab, 2_500_000))?;
+    // The playhead with keys, as somebody without a mouse would.
+    let focus = "document.querySelector('[data-role=playhead]').focus()";
+    lab.0.window.run(focus, &[])?;
+    lab.0.window.key("End")?;
+    lab.until("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
+    lab.0.window.key("Home")?;
+    lab.until("the start", |lab| Ok(lab.time_micros()? == 0))?;
+    lab.0.window.key("PageUp")?;
+    lab.until("a tenth of the run", |lab| Ok(lab.time_micros()? == 500_000))
+}
+
+pub(super) fn runs_until(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let crash = format!("{RING}at 400ms crash n3\n");
+    let lab = lab::open(ctx, &crash)?;
+    lab.rewind()?;
+    let script = "const field = document.querySelector('[data-role=until]');
+        field.value = 'crash';
+        field.dispatchEvent(new Event('input', { bubbles: true }));
+        await new Promise(go => setTimeout(go, 100));
+        field.form.requestSubmit();";
+    lab.0.window.run_async(script, &[])?;
+    lab.until("the crash", |lab| Ok(lab.time_micros()? == 400_000 && !lab.is_playing()?))?;
+    // A search without a match reports so at the end of the run.
+    let speed = "const speed = document.querySelector('[data-role=speed]');
+        speed.value = speed.max;
+        speed.dispatchEvent(new Event('input', { bubbles: true }));";
+    lab.0.window.run(speed, &[])?;
+    lab.0.window.run_async(&script.replace("crash", "zzz"), &[])?;
+    lab.until("the end to be told of", |lab| lab.notice_contains("No later event says “zzz”"))?;
+    ensure(lab.time_micros()? == 5_000_000, "the run did not go to its end")
+}
+
+pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let text = format!("{RING}at 1s join n5\nexpect joins = 1\n");
+    let lab = lab::open(ctx, &text)?;
+    // Both verdicts are hidden until the run ends or the user reveals them. Only one has a causing
+    // event.
+    lab.0.window.find("[data-role='reveal']")?;
+    let early = lab.0.window.find_all("[data-verdict='good'], [data-mark='verdict']")?;
+    ensure(early.is_empty(), "a verdict is told before it is decided")?;
+    lab.0.window.click("[data-role='reveal']")?;
+    lab.until("both verdicts", |lab| {
+        Ok(lab.0.window.find_all("[data-role='verdicts'] [data-verdict='good'] .link")?.len() == 2)
+    })?;
+    let content = "return [...document.querySelectorAll('[data-role=verdicts] .link')]
+        .map(one => one.textContent.split(' ')[0]).join(' ')";
+    let output = lab.0.window.run(content, &[])?;
+    ensure(output == "Decided Why?", format!("the verdicts offer {output}"))?;
+    lab.0.window.click("[data-verdict]:last-child .link")?;
+    let chain = lab.0.window.find("[data-role='event-panel'] .chain .event:last-child")?;
+    let last = lab.0.window.text(&chain)?;
+    ensure(last.contains("n5 has joined"), format!("the causes end with {last:?}"))
+}
+
+fn near(lab: &LabPage<'_, '_>, at: u64) -> Result<bool, String> {
+    Ok(lab.time_micros()?.abs_diff(at) < 300_000)
+}
+
+/// Under load, messages are painted on a canvas. They become selectable again on pause.
+pub(super) fn uses_canvas_under_load(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let text = "end 60s\nnetwork latency 10ms..20ms\nring 4 nodes\ntraffic c: 1500/s\n";
+    ctx.open(&format!("#{}&at=6000000&sel=.50000", shardlab::session::encode_link(text)))?;
+    let lab = lab::LabPage(ctx);
+    lab.await_open()?;
+    lab.until("the far moment", |lab| Ok(lab.time_micros()? == 6_000_000))?;
+    let window = lab.0.window;
+    window.find("[data-role='event-panel'] > .events li")?;
+    window.find(".lab [data-flight]")?;
+    window.click("[data-role='play']")?;
+    window.wait_until("document.querySelector('.lab canvas').dataset.painted > 0 && !document.querySelector('[data-flight]')")?;
+    window.click("[data-role='play']")?;
+    window.find(".lab [data-flight]").map(drop)
+}

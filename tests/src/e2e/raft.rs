@@ -1,0 +1,243 @@
+//! The Raft lab: elections, logs, client requests and narration.
+
+use super::lab::{self, LabPage};
+use super::{TestContext, ensure};
+
+/// Five replicas under traffic, in three steps.
+pub(super) const RAFT_SCENARIO: &str = "\
+title    Five agree
+summary  Five nodes keep one log.
+seed     7
+end      6s
+raft     5 nodes, election 150ms..300ms
+load     20 keys \"user:{n}\"
+traffic  c: 20/s, 50% get 50% put, keys uniform, 2 clients
+at 1s    say \"A majority is enough.\"
+at 2s    say \"So two may fall.\"
+at 4s    say \"And come back.\"
+expect   elections < 9
+";
+
+fn leader(lab: &LabPage<'_, '_>) -> Result<String, String> {
+    let script = "return document.querySelector('.lab [data-role=replica][data-state=leader]')?.dataset.node";
+    let name = lab.0.window.run(script, &[])?;
+    Ok(name.as_str().unwrap_or_default().to_owned())
+}
+
+fn select_replica(lab: &LabPage<'_, '_>, node: &str) -> Result<(), String> {
+    let mark = format!(".lab [data-role='replica'][data-node='{node}'] .node-disk");
+    lab.0.window.press(&mark)?;
+    lab.0.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
+}
+
+/// Plays until an event's description contains the given text.
+fn run_until(lab: &LabPage<'_, '_>, content: &str) -> Result<(), String> {
+    let before = lab.time_micros()?;
+    let script = "const field = document.querySelector('[data-role=until]');
+        field.value = arguments[0];
+        field.dispatchEvent(new Event('input', { bubbles: true }));
+        await new Promise(go => setTimeout(go, 100));
+        field.form.requestSubmit();";
+    lab.0.window.run_async(script, &[content.into()])?;
+    lab.until("the run to stop", |lab| Ok(lab.time_micros()? > before && !lab.is_playing()?))
+}
+
+pub(super) fn elects(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RAFT_SCENARIO)?;
+    ensure(leader(&lab)?.is_empty(), "somebody leads before the start")?;
+    run_until(&lab, "leader")?;
+    let first = leader(&lab)?;
+    ensure(!first.is_empty(), "nobody leads after an election")?;
+    let before = lab.text()?;
+    select_replica(&lab, &first)?;
+    lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
+    lab.until_text_has(&format!("crash {first}"))?;
+    lab.until("the leader to be down", |lab| Ok(lab.node_state(&first)? == "crashed"))?;
+    run_until(&lab, "leader")?;
+    let second = leader(&lab)?;
+    ensure(!second.is_empty() && second != first, format!("{second:?} leads after {first}"))?;
+    lab.0.window.find("[data-mark='term']")?;
+    lab.0.window.click("[data-role='undo']")?;
+    lab.until("the old text", |lab| Ok(lab.text()? == before))?;
+    lab.until("the first to lead on", |lab| Ok(leader(lab)? == first))?;
+    select_replica(&lab, &first)?;
+    lab.0.window.click("[data-role='node-panel'] [data-role='snapshot']")?;
+    lab.until_text_has(&format!("snapshot {first}"))
+}
+
+pub(super) fn works_by_keys(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RAFT_SCENARIO)?;
+    lab.0.window.run("document.activeElement.blur()", &[])?;
+    // The run is simulated incrementally, so the last step may appear late.
+    lab.until("three steps", |lab| {
+        let place = "return document.querySelector('[data-role=steps-place]')?.textContent";
+        Ok(lab.0.window.run(place, &[])? == "3 steps")
+    })?;
+    lab.0.window.key(">")?;
+    lab.until("the first step", |lab| Ok(lab.time_micros()? == 1_000_000))?;
+    lab.0.window.key(">")?;
+    lab.until("the second step", |lab| Ok(lab.time_micros()? == 2_000_000))?;
+    let output = lab.0.window.find("[data-role='caption']")?;
+    ensure(
+        lab.0.window.text(&output)?.contains("two may fall"),
+        "the second step has other words",
+    )?;
+    lab.0.window.key("<")?;
+    lab.until("the first step again", |lab| Ok(lab.time_micros()? == 1_000_000))?;
+    lab.0.window.key("2")?;
+    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
+    // The log grid uses a roving tabindex.
+    lab.0.window.run("document.querySelector('[data-role=logs] [tabindex=\"0\"]').focus()", &[])?;
+    let at = "const cell = document.activeElement; return [cell.closest('[data-log]')?.dataset.log, cell.dataset.index]";
+    let start = lab.0.window.run(at, &[])?;
+    lab.0.window.key("ArrowDown")?;
+    lab.0.window.key("ArrowLeft")?;
+    let end = lab.0.window.run(at, &[])?;
+    let index =
+        |place: &serde_json::Value| place[1].as_str().and_then(|index| index.parse::<u64>().ok());
+    ensure(
+        start[0] != end[0] && index(&end).map(|index| index + 1) == index(&start),
+        format!("the arrows lead from {start} to {end}"),
+    )?;
+    let output = lab.0.window.find("[data-role='cell-told']")?;
+    ensure(lab.0.window.text(&output)?.contains("term"), "the cell says nothing")?;
+    lab.0.window.key("Enter")?;
+    lab.0.window.find("[data-role='entry-panel']")?;
+    lab.until("why it is committed", |lab| {
+        Ok(lab.0.window.find_all("[data-role='entry-why'] .events li")?.len() > 5)
+    })?;
+    let before = lab.time_micros()?;
+    lab.0.window.click("[data-role='entry-why'] .events li button")?;
+    lab.until("the moment of its proposal", |lab| Ok(lab.time_micros()? < before))?;
+    // Clicking a child element also selects the cell.
+    lab.0.window.key("2")?;
+    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
+    lab.0.window.press("[data-role=logs] [data-index] b")?;
+    lab.0.window.find("[data-role='entry-panel']").map(drop)
+}
+
+pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RAFT_SCENARIO)?;
+    lab.0.window.press(".lanes")?;
+    lab.until("a later moment", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.expand_section("ask")?;
+    let pick = "const verb = document.querySelector('[data-role=ask-verb]');
+        verb.value = 'cas'; verb.dispatchEvent(new Event('change', { bubbles: true }));";
+    lab.0.window.run(pick, &[])?;
+    lab.0.window.find("[data-role='ask-expected']")?;
+    lab.0.window.click("[data-role='ask-send']")?;
+    lab.until_text_has("c1: cas x null 1")?;
+    // The request stays pending while playback is paused.
+    let output = |lab: &LabPage<'_, '_>| {
+        let script = "return document.querySelector('[data-role=ask-answers]')?.innerText ?? ''";
+        let output = lab.0.window.run(script, &[])?;
+        Ok::<_, String>(output.as_str().unwrap_or_default().to_owned())
+    };
+    lab.0.window.find("[data-role='ask-waits']")?;
+    lab.until("the question", |lab| Ok(output(lab)?.contains("cas x null 1")))?;
+    let before = output(&lab)?;
+    lab.0.window.click("[data-role='play']")?;
+    lab.until("an answer", |lab| Ok(output(lab)? != before))?;
+    lab.pause()?;
+    lab.0.window.click("[data-role='group-add']")?;
+    lab.until_text_has("join n6")?;
+    lab.0.window.find("[data-role='replica'][data-node='n6']")?;
+    // Seek to before the last caption.
+    lab.0.window.press(".lanes")?;
+    lab.until("the middle of the story", |lab| {
+        Ok((2_000_000..4_000_000).contains(&lab.time_micros()?))
+    })?;
+    // Taking over removes future statements; undo restores them.
+    lab.0.window.click("[data-role='take-over']")?;
+    lab.until("an end of the story", |lab| Ok(!lab.text()?.contains("And come back")))?;
+    ensure(lab.text()?.contains("So two may fall"), "what has been said is gone too")?;
+    lab.0.window.click("[data-role='undo']")?;
+    lab.until_text_has("And come back")
+}
+
+/// Two clusters with the same workload: ReadIndex and local reads.
+const TWO: &str = "\
+title    Two ways to read
+seed     7
+end      4s
+network  latency 2ms..6ms
+raft     index: 3 nodes, reads index
+raft     local: 3 nodes, reads local
+traffic  c: 60/s, 80% get 20% put, keys uniform of 5, 3 clients
+expect   messages per read(index) > 3
+";
+
+fn ranking_cell(lab: &LabPage<'_, '_>, cluster: &str, metric: &str) -> Result<String, String> {
+    let script = "return document.querySelector(`[data-role=metrics-ranking]
+        tr[data-cluster=${arguments[0]}] td[data-metric=${arguments[1]}]`)?.textContent ?? ''";
+    let output = lab.0.window.run(script, &[cluster.into(), metric.into()])?;
+    Ok(output.as_str().unwrap_or_default().to_owned())
+}
+
+pub(super) fn ranks(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, TWO)?;
+    let initial = ranking_cell(&lab, "local", "throughput")?;
+    run_until(&lab, "leader")?;
+    // Click by script, because the button is deep in a scrolling panel.
+    lab.0.window.run("document.querySelector('[data-role=metrics-whole]').click()", &[])?;
+    lab.0.window.find("[data-role='metrics-luck']")?;
+    let marked = lab.0.window.find_all("[data-role='metrics-ranking'] :is(.best, .worst)")?.len();
+    ensure(marked == 0, format!("{marked} are marked after one seed"))?;
+    lab.0.window.run("document.querySelector('[data-role=metrics-luck]').click()", &[])?;
+    lab.until("the best to be marked", |lab| {
+        Ok(ranking_cell(lab, "local", "messages-per-read")?.contains("(best)"))
+    })?;
+    let worst = ranking_cell(&lab, "index", "messages-per-read")?;
+    ensure(worst.starts_with('▼') && worst.ends_with("(worst)"), format!("a round is {worst}"))?;
+    ensure(
+        ranking_cell(&lab, "local", "throughput")? != initial,
+        "the whole run is as its beginning",
+    )
+}
+
+/// Keeps every sentence of the live region.
+const LISTEN: &str = "window.heard = [];
+    const voice = document.querySelector('[data-role=narration]');
+    new MutationObserver(() => window.heard.push(voice.textContent))
+        .observe(voice, { childList: true, characterData: true, subtree: true });";
+
+/// Has no captions, so trace events are announced instead.
+const QUIET: &str = "\
+title    Three agree
+seed     7
+end      2s
+raft     3 nodes, election 150ms..300ms
+at 1s    crash n1
+expect   agreement
+expect   elections = 0
+";
+
+pub(super) fn announces_events(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, QUIET)?;
+    lab.0.window.run(LISTEN, &[])?;
+    lab.0.window.click("[data-role='play']")?;
+    let output = |content: &'static str| {
+        move |lab: &LabPage<'_, '_>| {
+            let script = "return window.heard.some(said => said.includes(arguments[0]))";
+            Ok(lab.0.window.run(script, &[content.into()])? == true)
+        }
+    };
+    lab.until("who leads to be told", output(" leads term 1"))?;
+    lab.until("the fall to be told", output("1 s: n1 crashes"))?;
+    lab.0.window.key("End")?;
+    lab.until("the verdicts to be told", output("1 of 2 expectations hold"))?;
+    let nobody = "return window.heard.filter(said => said && !/: (n|.*expect)/.test(said))";
+    let nobody = lab.0.window.run(nobody, &[])?;
+    ensure(nobody == serde_json::json!([]), format!("nobody is named in {nobody}"))?;
+    let lab = lab::open(lab.0, RAFT_SCENARIO)?;
+    lab.until("three steps", |lab| {
+        let place = "return document.querySelector('[data-role=steps-place]')?.textContent";
+        Ok(lab.0.window.run(place, &[])? == "3 steps")
+    })?;
+    for moment in [1_000_000, 2_000_000, 4_000_000, 6_000_000] {
+        lab.0.window.click("[data-role='step-next']")?;
+        lab.until("the next step", |lab| Ok(lab.time_micros()? == moment))?;
+    }
+    let place = lab.0.window.find("[data-role='steps-place']")?;
+    ensure(lab.0.window.text(&place)? == "The end", "the end has no name")
+}

@@ -1,0 +1,175 @@
+//! Printing, panic recovery, reduced motion and the scripting API.
+
+use std::io::Read;
+
+use flate2::read::ZlibDecoder;
+use serde_json::Value;
+
+use super::{ANIMATIONS_SETTLED, RING, TestContext, ensure, lab};
+
+/// Applies print styles on screen, awaits the `REST` placeholder, and returns the visible
+/// selectors.
+const VISIBLE_IN_PRINT: &str = "const rules = [];
+    const gather = (list) => { for (const rule of list) {
+        if (rule instanceof CSSMediaRule && rule.conditionText === 'print')
+            for (const inner of rule.cssRules) rules.push(inner.cssText);
+        else if (rule.styleSheet) gather(rule.styleSheet.cssRules);
+    } };
+    for (const sheet of document.styleSheets) gather(sheet.cssRules);
+    const style = new CSSStyleSheet();
+    style.replaceSync(rules.join('\\n'));
+    document.adoptedStyleSheets = [style];
+    await REST;
+    const seen = (query) => [...document.querySelectorAll(query)].some(it => it.checkVisibility({ visibilityProperty: true }));
+    const parts = arguments[0].filter(seen);
+    document.adoptedStyleSheets = [];
+    return parts;";
+
+pub(super) fn prints(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    lab.0.window.key("End")?;
+    lab.until("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
+    lab.0.window.find("[data-role='verdicts'] li")?;
+    // Content of inactive mobile tabs must be printed too.
+    lab.0.window.run("document.querySelector('.lab').dataset.tab = 'inspect'", &[])?;
+    let printed = [".stage-drawing", ".verdict-text", ".header-title h1"];
+    let left_out = [
+        ".transport",
+        ".timeline",
+        ".editor-field",
+        ".header-tools button",
+        "#panel-log button",
+        ".tabs button",
+        ".switch button",
+    ];
+    let parts: Vec<Value> = printed.iter().chain(&left_out).map(|part| (*part).into()).collect();
+    let seen = lab
+        .0
+        .window
+        .run_async(&VISIBLE_IN_PRINT.replace("REST", ANIMATIONS_SETTLED), &[parts.into()])?;
+    let seen: Vec<&str> = seen.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    ensure(seen == printed, format!("on paper one sees {seen:?} and not just {printed:?}"))?;
+    // Not every driver supports printing.
+    match lab.0.window.print() {
+        Ok(pdf) => {
+            let pages = pages(&pdf);
+            ensure(pages == 1, format!("the stage and the verdicts take {pages} sheets, not one"))
+        }
+        Err(error) => {
+            lab.0.notes.push(format!("nothing was printed: {error}"));
+            Ok(())
+        }
+    }
+}
+
+/// Counts PDF pages, including those in compressed object streams.
+fn pages(pdf: &[u8]) -> usize {
+    let mut text = String::from_utf8_lossy(pdf).into_owned();
+    let mut at = 0;
+    while let Some(found) = find(&pdf[at..], b"stream") {
+        at += found + b"stream".len();
+        let packed = pdf[at..].strip_prefix(b"\r").unwrap_or(&pdf[at..]);
+        let mut content = String::new();
+        let packed = packed.strip_prefix(b"\n").unwrap_or(packed);
+        if ZlibDecoder::new(packed).read_to_string(&mut content).is_ok() {
+            text.push_str(&content);
+        }
+    }
+    let pages = |word: &str| {
+        text.match_indices(word).filter(|(at, _)| !text[at + word.len()..].starts_with('s')).count()
+    };
+    pages("/Type /Page") + pages("/Type/Page")
+}
+
+fn find(bytes: &[u8], word: &[u8]) -> Option<usize> {
+    bytes.windows(word.len()).position(|some| some == word)
+}
+
+pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING)?;
+    let text = RING.replace("end      5s", "end      4s");
+    lab.set_text(&text)?;
+    lab.until("a shorter run", |lab| {
+        let end = "return document.querySelector('[data-role=playhead]').ariaValueMax";
+        Ok(lab.0.window.run(end, &[])?.as_str().is_some_and(|end| end.starts_with('4')))
+    })?;
+    let script = "try { window.wasmBindings.fall_on_purpose('on purpose, to see what remains'); } catch {}
+        const box = document.getElementById('fallen');
+        if (!box) return ['nothing is said'];
+        const area = box.querySelector('textarea');
+        area.focus(); area.select();
+        return [box.getAttribute('role'), box.querySelector('pre').textContent,
+                area.value.slice(area.selectionStart, area.selectionEnd),
+                box.checkVisibility() && area.checkVisibility() && !area.disabled ? 'seen' : 'hidden'];";
+    let output = lab.0.window.run(script, &[])?;
+    ensure(output[0] == "alert", format!("a fall is told as {output}"))?;
+    let content = output[1].as_str().unwrap_or_default();
+    ensure(content.contains("on purpose"), format!("the error is told as {content:?}"))?;
+    let recovered = output[2].as_str().unwrap_or_default();
+    ensure(recovered.trim() == text.trim(), format!("the text to copy is {recovered:?}"))?;
+    ensure(output[3] == "seen", "the text that is left cannot be seen")?;
+    lab.0.window.click("#fallen button")?;
+    lab.await_open()
+}
+
+const COUNT_CLOCK_UPDATES: &str =
+    "const clock = () => document.querySelector('[data-role=clock]').dataset.at;
+    let moves = 0, frames = 0, before = clock();
+    const end = performance.now() + 2600;
+    while (performance.now() < end) {
+        await new Promise(go => requestAnimationFrame(go));
+        frames += 1;
+        const now = clock();
+        if (now !== before) { moves += 1; before = now; }
+    }
+    return [moves, frames];";
+
+pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let long = RING.replace("end      5s", "end      60s");
+    let lab = lab::open(ctx, &long)?;
+    lab.0.window.click("[data-role='play']")?;
+    let watch = || -> Result<(u64, u64), String> {
+        let seen = lab.0.window.run_async(COUNT_CLOCK_UPDATES, &[])?;
+        Ok((seen[0].as_u64().unwrap_or_default(), seen[1].as_u64().unwrap_or_default()))
+    };
+    // Compare with the frame count, which is low on a busy machine.
+    let (flowing, frames) = watch()?;
+    ensure(
+        flowing > 7 && flowing * 2 > frames,
+        format!("time moves {flowing} times in {frames} frames and 2.6 s; it should flow"),
+    )?;
+    // Emulate `prefers-reduced-motion`.
+    let script = "const real = window.matchMedia.bind(window);
+        window.matchMedia = (query) =>
+            query.includes('prefers-reduced-motion') ? { matches: query.includes('reduce') } : real(query);
+        location.hash = arguments[0];";
+    let other = long.replace("Four nodes", "Four still nodes");
+    let link = format!("{}&at=0", shardlab::session::encode_link(&other));
+    lab.0.window.run(script, &[link.into()])?;
+    lab.until_text_has("Four still nodes")?;
+    lab.pause()?;
+    lab.0.window.click("[data-role='play']")?;
+    let (steps, _) = watch()?;
+    ensure(
+        (2..=7).contains(&steps),
+        format!("time moves {steps} times in 2.6 s, not in half seconds"),
+    )
+}
+
+pub(super) fn exposes_script_api(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
+    let script = "const report = window.shardlab.run(arguments[0]);
+        return [report.ok, report.events > 100, window.shardlab.parse(arguments[0]).title,
+                window.shardlab.sweep(arguments[0], 1, 3).length, window.shardlab.version()];";
+    let output = ctx.window.run(script, &[RING.into()])?;
+    let expected = serde_json::json!([true, true, "Four nodes", 2, env!("CARGO_PKG_VERSION")]);
+    ensure(output == expected, format!("window.shardlab answers {output}"))?;
+    // Invalid input must not crash the page.
+    let script =
+        "const name = (wrong) => { try { wrong(); } catch (error) { return error.name; } };
+        return [name(() => shardlab.run(5)), name(() => shardlab.sweep('', 5, 1)),
+                shardlab.run('rng 4').ok, !!document.getElementById('fallen')];";
+    let output = ctx.window.run(script, &[])?;
+    let expected = serde_json::json!(["TypeError", "RangeError", false, false]);
+    ensure(output == expected, format!("to mistakes window.shardlab answers {output}"))
+}

@@ -1,0 +1,83 @@
+//! Page startup and the static loading page.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::{TestContext, ensure};
+
+pub(super) fn starts(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open("")?;
+    let text = ctx.window.run("return document.body.innerText", &[])?;
+    let text = text.as_str().unwrap_or_default();
+    ensure(text.contains("Shardlab"), format!("the page does not say its name but {text:?}"))?;
+    // The gallery is rendered one frame after start-up.
+    ctx.window.wait_until("document.querySelector('.cards')")?;
+    let styled = "getComputedStyle(document.querySelector('.cards')).display === 'grid'";
+    ctx.window.wait_until(styled)?;
+    // Test the hang detector in both directions.
+    ensure(ctx.window.is_rendering(Duration::from_secs(5)), "no frame is drawn")?;
+    ctx.window.run("window.requestAnimationFrame = () => 0", &[])?;
+    ensure(!ctx.window.is_rendering(Duration::from_millis(300)), "a frame was drawn that was not")
+}
+
+/// Returns the texts, links and positions that the static and the mounted start page share.
+const LANDMARKS: &str = "
+    const all = selector => [...document.querySelectorAll(selector)]
+        .filter(element => element.getBoundingClientRect().width > 0);
+    const content = all('.header a, h1, .hero-claim, .hero-asked a, .hero .node-name')
+        .map(element => [element.textContent.trim(), element.getAttribute('href')]);
+    const fixed = all('.header a, h1, .hero-claim, .hero-stage');
+    const positions = fixed.map(element => element.getBoundingClientRect()).flatMap(box => [box.x, box.y]);
+    return { content, positions }";
+
+pub(super) fn static_page_matches_the_mounted_one(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    const MAX_SHIFT_PX: f64 = 3.0;
+    for width in [390, 1440] {
+        ctx.window.resize(width, 900)?;
+        ctx.open_with_fault("gone", "wasm", "")?;
+        let before = ctx.window.run(LANDMARKS, &[])?;
+        ctx.open("")?;
+        ctx.window.find(".hero [data-role=storage]")?;
+        let after = ctx.window.run(LANDMARKS, &[])?;
+        let [old, new] = [&before, &after].map(|page| {
+            page["positions"].as_array().into_iter().flatten().filter_map(Value::as_f64)
+        });
+        let in_place = old.zip(new).all(|(old, new)| (old - new).abs() <= MAX_SHIFT_PX);
+        ensure(
+            in_place && before["content"] == after["content"],
+            format!("at width {width}, index.html shows\n{before}\nbut the app shows\n{after}"),
+        )?;
+    }
+    Ok(())
+}
+
+pub(super) fn links_work_while_loading(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open_with_fault("stalled", "wasm", "")?;
+    ctx.window.click("#shell .header-tools a")?;
+    ctx.wait_for_status("No data received")?;
+    ctx.window.find(".choose").map(drop)
+}
+
+pub(super) fn reports_missing_wasm(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open_with_fault("gone", "wasm", "")?;
+    ctx.wait_for_status("could not be loaded")?;
+    let button = ctx.window.find(".shell-load button")?;
+    let content = ctx.window.text(&button)?;
+    ensure(content == "Try again", format!("the way on is {content:?}"))
+}
+
+pub(super) fn start_page_runs_without_the_labs_file(
+    ctx: &mut TestContext<'_>,
+) -> Result<(), String> {
+    ctx.open_with_fault("gone", "_labs.wasm", "")?;
+    if ctx.window.run("return !document.querySelector('link[data-labs]')", &[])? == true {
+        ctx.notes.push("skipped: this build is not split".to_owned());
+        return Ok(());
+    }
+    ctx.window.click("[data-role=hero-add]")?;
+    ctx.window.wait_until("document.querySelectorAll('.hero [data-role=storage]').length === 5")?;
+    ctx.window.click(".hero-asked a[href^='#gallery']")?;
+    ctx.wait_for_status("could not be loaded")?;
+    ctx.window.find(".shell-load button").map(drop)
+}

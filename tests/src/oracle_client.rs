@@ -1,0 +1,102 @@
+//! Calls the oracle crate, natively or as wasm in a browser.
+
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+use shardlab_cli::vectors::VectorFile;
+
+use crate::paths;
+use crate::static_server::StaticServer;
+use crate::webdriver::{Engine, Window};
+
+#[derive(Debug)]
+pub enum OracleClient {
+    Native,
+    Browser { window: Box<Window>, site: StaticServer },
+}
+
+/// Requests per WebDriver call.
+const BATCH: usize = 500;
+
+impl OracleClient {
+    /// Loads the wasm build of the oracle from `dir` into a browser.
+    pub fn in_browser(engine: Engine, dir: &Path) -> Result<Self, String> {
+        paths::write(&dir.join("index.html"), PAGE)?;
+        let site = StaticServer::open(dir)?;
+        let window = Window::open(engine)?;
+        window.navigate(&site.address())?;
+        window.wait_until("window.oracle")?;
+        Ok(Self::Browser { window: Box::new(window), site })
+    }
+
+    /// Checks vector files and describes each vector that does not match.
+    pub fn check_vectors(&mut self, paths: &[PathBuf]) -> Result<Vec<String>, String> {
+        let mut failures = Vec::new();
+        for path in paths {
+            let file =
+                VectorFile::read(path).map_err(|error| shardlab_cli::error::describe(&error))?;
+            let answers = self.evaluate(&file.requests())?;
+            failures.extend(
+                file.grade(&answers)
+                    .map_err(|error| shardlab_cli::error::describe(&error))?
+                    .failures,
+            );
+        }
+        Ok(failures)
+    }
+
+    pub fn evaluate(&mut self, requests: &[String]) -> Result<Vec<String>, String> {
+        match self {
+            Self::Native => Ok(requests.iter().map(|request| oracle::answer(request)).collect()),
+            Self::Browser { window, .. } => {
+                let mut answers = Vec::new();
+                for batch in requests.chunks(BATCH) {
+                    let script = "return arguments[0].map(question => window.oracle(question));";
+                    let response = window.run(script, &[json!(batch)])?;
+                    let response = response.as_array().ok_or("the oracle gives no list")?;
+                    answers.extend(
+                        response.iter().map(|it| it.as_str().unwrap_or_default().to_owned()),
+                    );
+                }
+                Ok(answers)
+            }
+        }
+    }
+
+    /// Returns the checker's verdict as JSON.
+    pub fn check_history(
+        &mut self,
+        kind: &str,
+        bytes: &[u8],
+        budget: u64,
+    ) -> Result<String, String> {
+        match self {
+            Self::Native => Ok(oracle::judge(kind, bytes, budget)),
+            Self::Browser { window, .. } => {
+                // Encode as Latin-1 so that invalid UTF-8 survives.
+                let letters: String = bytes.iter().map(|byte| char::from(*byte)).collect();
+                let script = "
+                    const bytes = Uint8Array.from(arguments[1], letter => letter.charCodeAt(0));
+                    const began = performance.now();
+                    const answer = JSON.parse(window.judge(arguments[0], bytes, BigInt(arguments[2])));
+                    if (!answer.problem) {
+                        answer.microseconds = Math.round(1000 * (performance.now() - began));
+                    }
+                    return JSON.stringify(answer);";
+                let response = window.run(script, &[json!(kind), json!(letters), json!(budget)])?;
+                Ok(response.as_str().ok_or("the judge gives no text")?.to_owned())
+            }
+        }
+    }
+}
+
+const PAGE: &str = r#"<!doctype html>
+<meta charset="utf-8">
+<title>Oracle</title>
+<script type="module">
+  import init, { answer, judge } from "./oracle.js";
+  await init();
+  window.judge = judge;
+  window.oracle = answer;
+</script>
+"#;

@@ -1,0 +1,146 @@
+//! `cargo xtask look`: screenshots of the page.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::paths;
+use crate::static_server::StaticServer;
+use crate::webdriver::{Engine, Window};
+
+/// Which pictures to take.
+#[derive(Debug, Clone, clap::Args)]
+pub struct ScreenshotOptions {
+    /// What follows the address of the page, `#…` or `?…`; none means the start page.
+    states: Vec<String>,
+    /// Where the pictures go.
+    #[arg(long)]
+    out: Option<PathBuf>,
+    /// Widths in pixels; under 600 the page is shown as on a phone.
+    #[arg(long, value_delimiter = ',', default_values_t = [1440, 390])]
+    width: Vec<u32>,
+    /// Colour schemes.
+    #[arg(long, value_delimiter = ',', value_parser = ["light", "dark"], default_values_t = ["light".to_owned(), "dark".to_owned()])]
+    theme: Vec<String>,
+    /// Steps before each picture, separated by `;`: `click CSS`, `hover CSS`, `key Control+z`,
+    /// `type text`, `wait 500`, `script return 1`, `shot name`.
+    #[arg(long = "do", default_value = "")]
+    steps: String,
+    /// A folder that is already built; without it the page is built first.
+    #[arg(long)]
+    dist: Option<PathBuf>,
+    /// The whole length of the page rather than its first screen.
+    #[arg(long)]
+    full: bool,
+    /// Milliseconds to wait after the page has started.
+    #[arg(long, default_value_t = 900)]
+    settle: u64,
+}
+
+/// Takes screenshots and prints their paths and the console output.
+pub fn run(options: &ScreenshotOptions) -> Result<(), String> {
+    let dist = options.dist.as_deref().ok_or("pass --dist, or use `cargo xtask look`")?;
+    if !dist.join("index.html").is_file() {
+        return Err(format!("{} holds no page: there is no index.html", dist.display()));
+    }
+    let site = StaticServer::open(dist)?;
+    let out = options.out.clone().unwrap_or_else(|| paths::scratch().join("look"));
+    let states =
+        if options.states.is_empty() { vec![String::new()] } else { options.states.clone() };
+    let window = Window::open(Engine::Chromium)?;
+    for (number, state) in states.iter().enumerate() {
+        for width in &options.width {
+            for theme in &options.theme {
+                let name = format!("{}-{width}-{theme}", name(number, state));
+                emulate_device(&window, *width, theme)?;
+                // A fragment change alone does not reload.
+                window.navigate("about:blank")?;
+                window.navigate(&format!("{}{state}", site.address()))?;
+                wait_for_startup(&window).unwrap_or_else(|error| eprintln!("{name}: {error}"));
+                std::thread::sleep(Duration::from_millis(options.settle));
+                let shot = |suffix: &str| -> Result<(), String> {
+                    let file = out.join(format!("{name}{suffix}.png"));
+                    screenshot(&window, options.full, *width, &file)?;
+                    println!("{}", file.display());
+                    Ok(())
+                };
+                for step in options.steps.split(';').map(str::trim).filter(|step| !step.is_empty())
+                {
+                    run_step(&window, step, &shot)
+                        .map_err(|error| format!("{name}: {step}: {error}"))?;
+                }
+                shot("")?;
+                for line in window.console() {
+                    println!("  console {line}");
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn wait_for_startup(window: &Window) -> Result<(), String> {
+    window.wait_until("document.readyState === 'complete' && window.wasmBindings")
+}
+
+fn emulate_device(window: &Window, width: u32, theme: &str) -> Result<(), String> {
+    let features = json!([{ "name": "prefers-color-scheme", "value": theme }]);
+    window.devtools("Emulation.setEmulatedMedia", &json!({ "features": features }))?;
+    let phone = width < 600;
+    let height = if phone { 844 } else { width * 5 / 8 };
+    let scale = if phone { 2 } else { 1 };
+    let metrics =
+        json!({ "width": width, "height": height, "deviceScaleFactor": scale, "mobile": phone });
+    window.devtools("Emulation.setDeviceMetricsOverride", &metrics).map(drop)
+}
+
+fn run_step(
+    window: &Window,
+    step: &str,
+    shot: &dyn Fn(&str) -> Result<(), String>,
+) -> Result<(), String> {
+    let (verb, rest) = step.split_once(' ').unwrap_or((step, ""));
+    match verb {
+        "click" => window.click(rest)?,
+        "hover" => window.hover(rest)?,
+        "key" => window.key(rest)?,
+        "type" => window.type_text(rest)?,
+        "script" => println!("  script {}", window.run(rest, &[])?),
+        "shot" => return shot(&format!("-{rest}")),
+        "wait" => {
+            let millis = rest.parse().map_err(|_| "wait takes milliseconds".to_owned())?;
+            std::thread::sleep(Duration::from_millis(millis));
+            return Ok(());
+        }
+        _ => return Err("no such step: click, hover, key, type, wait, script or shot".to_owned()),
+    }
+    // What a step changes is drawn in the next frames.
+    std::thread::sleep(Duration::from_millis(250));
+    Ok(())
+}
+
+fn screenshot(
+    window: &Window,
+    full: bool,
+    width: u32,
+    file: &std::path::Path,
+) -> Result<(), String> {
+    if !full {
+        return window.screenshot(file);
+    }
+    let length = window.run("return document.documentElement.scrollHeight", &[])?;
+    let phone = width < 600;
+    let metrics =
+        json!({ "width": width, "height": length, "deviceScaleFactor": 1, "mobile": phone });
+    window.devtools("Emulation.setDeviceMetricsOverride", &metrics)?;
+    std::thread::sleep(Duration::from_millis(400));
+    window.screenshot(file)
+}
+
+/// A file name for a state: its number and its first readable letters.
+fn name(number: usize, state: &str) -> String {
+    let letters = state.chars().filter(char::is_ascii_alphanumeric).take(24);
+    let word: String = letters.collect();
+    format!("{}-{}", number + 1, if word.is_empty() { "start" } else { &word })
+}

@@ -1,0 +1,76 @@
+//! A deadline that extends while the page makes progress, to tolerate slow machines.
+
+use std::time::{Duration, Instant};
+
+/// Must exceed the time that a worker may be starved of CPU.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
+/// Bounds the wait for a page that never stops changing.
+const TOTAL_TIMEOUT: Duration = Duration::from_secs(240);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) struct ProgressDeadline {
+    started: Instant,
+    last_poll: Instant,
+    last_change: Instant,
+    state: Option<String>,
+}
+
+impl ProgressDeadline {
+    pub(super) fn new(now: Instant) -> Self {
+        Self { started: now, last_poll: now, last_change: now, state: None }
+    }
+
+    /// Returns the reason if the deadline has expired.
+    pub(super) fn check_expired(
+        &mut self,
+        now: Instant,
+        fingerprint: impl FnOnce() -> Option<String>,
+    ) -> Option<String> {
+        if now.duration_since(self.started) >= TOTAL_TIMEOUT {
+            return Some(format!("the page still changes after {} s", TOTAL_TIMEOUT.as_secs()));
+        }
+        if now.duration_since(self.last_poll) < POLL_INTERVAL {
+            return None;
+        }
+        self.last_poll = now;
+        // No answer is no progress either: the browser may be gone.
+        if let Some(state) = fingerprint().filter(|state| self.state.as_ref() != Some(state)) {
+            self.state = Some(state);
+            self.last_change = now;
+        }
+        let idle = now.duration_since(self.last_change) >= IDLE_TIMEOUT;
+        idle.then(|| format!("nothing on the page has changed for {} s", IDLE_TIMEOUT.as_secs()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// After how many seconds a wait ends for a page with that state in each second, and why.
+    fn wait(state: impl Fn(u64) -> Option<String>) -> (u64, String) {
+        let started = Instant::now();
+        let mut deadline = ProgressDeadline::new(started);
+        let mut seconds = (0..1_000).filter_map(|second| {
+            let now = started + Duration::from_secs(second);
+            deadline.check_expired(now, || state(second)).map(|why| (second, why))
+        });
+        seconds.next().expect("every wait ends")
+    }
+
+    #[test]
+    fn progress_extends_idle_timeout() {
+        let (after, why) = wait(|_| Some("the same".to_owned()));
+        assert!(after == 31 && why.contains("nothing on the page has changed"), "{after} {why}");
+        // A slow one, with a change in 20 seconds, comes to rest after 100.
+        let (after, _) = wait(|second| Some((second.min(100) / 20).to_string()));
+        assert_eq!(after, 130);
+    }
+
+    #[test]
+    fn busy_and_unresponsive_pages_time_out() {
+        let (after, why) = wait(|second| Some(second.to_string()));
+        assert!(after == 240 && why.contains("still changes"), "{after} {why}");
+        assert_eq!(wait(|_| None).0, 30);
+    }
+}

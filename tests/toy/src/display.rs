@@ -1,0 +1,53 @@
+//! Descriptions of messages, timers, requests and trace events.
+
+use super::{Message, Request, Timer, TokenEvent};
+use alloc::format;
+use alloc::string::String;
+use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
+use shardlab_base::{NodeId, NodeTable};
+
+#[must_use]
+pub fn message(message: &Message, _: &NodeTable) -> String {
+    match message {
+        Message::Token(seq) => format!("token: pass {seq}"),
+    }
+}
+
+#[must_use]
+pub fn timer(timer: Timer) -> &'static str {
+    match timer {
+        Timer::Pass => "hand the token on",
+    }
+}
+
+#[must_use]
+pub fn request(request: &Request) -> String {
+    match request {
+        Request::Hold(duration) => format!("hold the token for {duration}"),
+    }
+}
+
+#[must_use]
+pub fn event(event: &TokenEvent, nodes: &NodeTable) -> EventDescription {
+    let (kind, text) = match event {
+        TokenEvent::Acquired(seq) => ("took", format!("has the token, by pass {seq}")),
+        TokenEvent::Passed(to) => ("passed", format!("hands the token to {}", nodes.name(*to))),
+    };
+    EventDescription::new(TimelineLane::Protocol, kind, text)
+}
+
+/// The `when` keyword that an event triggers, and the node concerned.
+#[must_use]
+pub fn trigger(event: &TokenEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+    match event {
+        TokenEvent::Passed(_) => Some(("passed", node)),
+        TokenEvent::Acquired(_) => None,
+    }
+}
+
+#[must_use]
+pub fn timeline_marker(event: &TokenEvent) -> TimelineMarker {
+    match event {
+        TokenEvent::Acquired(_) | TokenEvent::Passed(_) => TimelineMarker::Hidden,
+    }
+}

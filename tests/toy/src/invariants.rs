@@ -1,0 +1,77 @@
+//! Mutual exclusion: at most one node holds the token, in memory or, while crashed, on disk.
+
+use super::machine::Process;
+use super::{TokenEvent, metrics::TokenMetrics};
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::NodeTable;
+use shardlab_runtime::lab::Invariant;
+use shardlab_runtime::lab::Monitor;
+use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::metric::CommonMetrics;
+
+#[derive(Clone, Debug, Default)]
+pub struct TokenMonitor {
+    /// Peak number of simultaneous token holders.
+    max_holders: usize,
+    /// The first event after which two nodes held the token.
+    violation_seq: Option<u32>,
+}
+
+impl Monitor<Process> for TokenMonitor {
+    fn observe(
+        &mut self,
+        meta: EventMeta,
+        observation: Observation<'_, TokenEvent>,
+        cluster: &ClusterView<'_, Process>,
+        _: &mut CommonMetrics,
+    ) -> MonitorResult {
+        let Observation::Lab(_) = observation else { return MonitorResult::default() };
+        let has_token = |node: &_| match cluster.machine(*node) {
+            Some(machine) => machine.has_token(),
+            None => cluster.durable(*node).is_some_and(|state| state.has_token),
+        };
+        let count = cluster.nodes().filter(has_token).count();
+        self.max_holders = self.max_holders.max(count);
+        let violated = count > 1 && self.violation_seq.is_none();
+        if violated {
+            self.violation_seq = Some(meta.seq);
+        }
+        MonitorResult { violated, metrics_changed: false }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TokenInvariant {
+    OneToken,
+}
+
+type TokenCheckInput<'p> = CheckInput<'p, TokenMonitor, TokenMetrics>;
+
+impl Invariant<Process> for TokenInvariant {
+    fn from_keyword(keyword: &str) -> Option<Self> {
+        (keyword == "one-token").then_some(Self::OneToken)
+    }
+
+    fn is_checked_at_end(self) -> bool {
+        false
+    }
+
+    fn holds(self, input: TokenCheckInput<'_>) -> bool {
+        input.monitor.violation_seq.is_none()
+    }
+
+    fn vacuous_reason(self, input: TokenCheckInput<'_>) -> Option<&'static str> {
+        (input.metrics.passes == 0).then_some("the token was never handed on")
+    }
+
+    fn describe(self, inputs: &[TokenCheckInput<'_>], _: &NodeTable) -> String {
+        let max_holders = inputs.iter().map(|input| input.monitor.max_holders).max().unwrap_or(0);
+        format!("{max_holders} at once")
+    }
+
+    fn evidence(self, inputs: &[TokenCheckInput<'_>]) -> Vec<u32> {
+        inputs.iter().filter_map(|input| input.monitor.violation_seq).collect()
+    }
+}

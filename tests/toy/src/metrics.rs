@@ -1,0 +1,46 @@
+//! Counts token passes.
+
+use super::TokenEvent;
+use shardlab_base::number::Number;
+use shardlab_base::{NodeId, Time};
+use shardlab_runtime::lab::MetricsCollector;
+use shardlab_runtime::metric::CommonMetrics;
+
+#[derive(Clone, Debug, Default)]
+pub struct TokenMetrics {
+    pub passes: u64,
+    last_pass_seq: Option<u32>,
+}
+
+impl MetricsCollector for TokenMetrics {
+    type Event = TokenEvent;
+
+    fn record_event(
+        &mut self,
+        _: NodeId,
+        _: Time,
+        seq: u32,
+        event: &TokenEvent,
+        _: &mut CommonMetrics,
+    ) {
+        match event {
+            TokenEvent::Passed(_) => {
+                (self.passes, self.last_pass_seq) = (self.passes + 1, Some(seq))
+            }
+            TokenEvent::Acquired(_) => {}
+        }
+    }
+
+    fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
+        self.last_pass_seq.filter(|_| name == "passes")
+    }
+
+    fn aggregate<'m>(
+        name: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        _: Time,
+    ) -> Option<Number> {
+        (name == "passes")
+            .then(|| Number::count(clusters.clone().map(|metrics| metrics.passes).sum()))
+    }
+}

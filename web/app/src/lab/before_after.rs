@@ -1,0 +1,125 @@
+//! Client metrics before and after a split time: a fault, the middle of a fault-free run, or the
+//! playhead.
+
+use leptos::html;
+use leptos::prelude::*;
+
+use shardlab_layout::halves::{ChangeRow, PeriodSummary, compare};
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::{BeforeAfterView, PeriodStats, Time, TimelineLanes};
+use shardlab_ui::views::chart::Tables;
+use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::measure::use_visibility;
+
+const MAX_FAULT_CHOICES: usize = 4;
+
+/// The times and labels of the first faults. Simultaneous faults count once.
+fn faults(lanes: &TimelineLanes) -> Vec<(u64, String)> {
+    let mut found: Vec<(u64, String)> = Vec::new();
+    for fault in lanes.faults.iter().filter(|fault| fault.at.0 > 0) {
+        match found.last_mut() {
+            Some((at, _)) if *at == fault.at.0 => {}
+            _ => found.push((fault.at.0, fault.text.clone())),
+        }
+    }
+    found.truncate(MAX_FAULT_CHOICES);
+    found
+}
+
+fn period_stats(stats: &PeriodStats) -> PeriodSummary {
+    PeriodSummary {
+        duration: stats.duration.0 as f64,
+        answered: stats.completed as f64,
+        failed: stats.failed as f64,
+        mean: stats.mean.0 as f64,
+        quantiles: stats.percentiles.map(|times| times.map(|stats| stats.0 as f64)),
+    }
+}
+
+#[component]
+pub fn Halves(
+    player: Player,
+    /// Incremented whenever more of the trace has been aggregated.
+    read: RwSignal<u64>,
+) -> impl IntoView {
+    let faults = Memo::new(move |_| {
+        let mut found = player.lanes.with(faults);
+        if found.is_empty() {
+            found.push((player.read(|session| session.end().0) / 2, "the middle".to_owned()));
+        }
+        found
+    });
+    // `None` defaults to the first fault; `Some(None)` follows the playhead.
+    let selected = RwSignal::new(None::<Option<u64>>);
+    let fault = Memo::new(move |_| {
+        let first = || faults.with(|faults| faults.first().map(|fault| fault.0));
+        selected.get().unwrap_or_else(first)
+    });
+    let node = NodeRef::<html::Section>::new();
+    let visible = use_visibility(node);
+    let split_time = Memo::new(move |_| {
+        fault.get().unwrap_or_else(|| {
+            player.track_while_visible(visible);
+            player.clock.get_untracked()
+        })
+    });
+    let clusters = Memo::new(move |_| {
+        read.track();
+        // Skip the warm-up: the initial election would make any fault look like an improvement.
+        player.read(|session| {
+            session.before_after(Time(split_time.get() / 2), Time(split_time.get()))
+        })
+    });
+    let title = Memo::new(move |_| {
+        format!(
+            "Before and after {}, without the first {}",
+            unit::timestamp(split_time.get()),
+            unit::timestamp(split_time.get() / 2)
+        )
+    });
+    let button = move |(at, label): (Option<u64>, String)| {
+        view! {
+            <Button label=label class="small" pressed=Memo::new(move |_| fault.get() == at) on_press=move |()| selected.set(Some(at)) />
+        }
+    };
+    let buttons = move || {
+        let faults = faults.get().into_iter();
+        let faults =
+            faults.map(|(at, text)| (Some(at), format!("{}: {text}", unit::timestamp(at))));
+        faults.chain([(None, "The moment shown".to_owned())]).map(button).collect_view()
+    };
+    view! {
+        <section class="halves" node_ref=node data-role="halves" aria-label="Before and after">
+            <Tables title=title>
+                <div class="button-row" role="group" aria-label="Where the run is split">{buttons}</div>
+                <div class="bars">{move || clusters.with(|clusters| clusters.iter().map(|it| table(it, clusters.len() > 1)).collect_view())}</div>
+            </Tables>
+        </section>
+    }
+}
+
+fn table(comparison: &BeforeAfterView, has_multiple: bool) -> impl IntoView + use<> {
+    let line = |row: ChangeRow| {
+        let (class, label) = match row.worse {
+            Some(true) => ("worse", " worse"),
+            Some(false) => ("better", " better"),
+            None => ("", ""),
+        };
+        view! {
+            <tr>
+                <th scope="row">{row.name}</th>
+                <td>{row.before}</td>
+                <td>{row.after}</td>
+                <td class=class>{row.change}{label}</td>
+            </tr>
+        }
+    };
+    view! {
+        <table class="metrics" data-cluster=comparison.name.clone()>
+            {has_multiple.then(|| view! { <caption>{comparison.name.clone()}</caption> })}
+            <thead><tr><td></td><th scope="col">"before"</th><th scope="col">"after"</th><th scope="col">"change"</th></tr></thead>
+            <tbody>{compare(&period_stats(&comparison.before), &period_stats(&comparison.after)).into_iter().map(line).collect_view()}</tbody>
+        </table>
+    }
+}

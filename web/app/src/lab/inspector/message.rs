@@ -1,0 +1,100 @@
+//! Inspector panel for an in-flight message.
+
+use leptos::prelude::*;
+
+use shardlab_layout::unit;
+use shardlab_runtime::lab::MessageMutation;
+use shardlab_ui::player::Player;
+use shardlab_ui::views::action::{Actions, action, crash_buttons};
+use shardlab_ui::views::event::CausalChain;
+use shardlab_ui::views::row::Rows;
+
+#[component]
+pub fn FlightPanel(
+    player: Player,
+    /// Sequence number of the send event.
+    seq: u32,
+) -> impl IntoView {
+    let message = player.watch_snapshot(move |snapshot| {
+        let flight = snapshot.in_flight.iter().find(|flight| flight.seq == seq)?.clone();
+        let name = |id| {
+            snapshot
+                .nodes
+                .iter()
+                .find(|node| node.id == id)
+                .map(|node| node.name.clone())
+                .unwrap_or_default()
+        };
+        Some((name(flight.from), name(flight.to), flight))
+    });
+    let rows = Memo::new(move |_| {
+        message.get().map_or_else(Vec::new, |(from, to, flight)| {
+            vec![
+                ("From".to_owned(), from),
+                ("To".to_owned(), to),
+                ("Size".to_owned(), unit::bytes(f64::from(flight.bytes))),
+                ("Left at".to_owned(), unit::clock(flight.sent_at.0)),
+                ("Arrives at".to_owned(), unit::clock(flight.due.0)),
+            ]
+        })
+    });
+    let actions = Memo::new(move |_| {
+        message.get().map_or_else(Vec::new, |(from, to, flight)| {
+            let target = format!("{from} -> {to} {}", flight.number);
+            let mut actions = vec![
+                action("Drop", "cross", format!("drop {target}")),
+                action("Delay", "slow", format!("delay {target} by 10ms")),
+                action("Duplicate", "plus", format!("duplicate {target}")),
+            ];
+            let can_mutate = |mutation| player.read(|session| session.can_mutate(seq, &mutation));
+            if can_mutate(MessageMutation::Term(99)) {
+                actions.push(action(
+                    "Forge a later term",
+                    "wipe",
+                    format!("edit {target} term 99"),
+                ));
+            }
+            if can_mutate(MessageMutation::Value("forged".into())) {
+                actions.push(action(
+                    "Forge the value",
+                    "wipe",
+                    format!("edit {target} value forged"),
+                ));
+            }
+            actions
+        })
+    });
+    let endpoints = Memo::new(move |_| {
+        message.with(|message| {
+            message
+                .as_ref()
+                .map(|(from, to, it)| (from.clone(), to.clone(), it.sent_at.0, it.due.0))
+        })
+    });
+    let kills = move || {
+        let (from, to, sent_at, arrives_at) = endpoints.get()?;
+        Some(
+            view! { {crash_buttons(player, &from, sent_at, "it leaves")}{crash_buttons(player, &to, arrives_at, "it arrives")} },
+        )
+    };
+    let description = move || {
+        message.with(|message| {
+            message.as_ref().map_or_else(
+                || "It is no longer on its way.".to_owned(),
+                |message| message.2.text.clone(),
+            )
+        })
+    };
+    view! {
+        <article class="panel-part" data-role="flight-panel">
+            <header class="panel-part-head">
+                <h3>{move || message.with(|message| message.as_ref().map_or_else(|| format!("Message {seq}"), |message| message.2.kind.to_owned()))}</h3>
+            </header>
+            <p class="mono flight-says">{description}</p>
+            <Actions player=player actions=actions />
+            {kills}
+            <Rows rows=rows />
+            <CausalChain player=player seq=seq />
+        </article>
+    }
+}

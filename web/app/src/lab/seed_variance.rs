@@ -1,0 +1,105 @@
+//! Reruns a scenario with other seeds to tell real differences between clusters from noise.
+
+use leptos::prelude::*;
+
+use super::variants::VariantRuns;
+use crate::panels::worker_boundary::WorkerBoundary;
+use shardlab_layout::beside::{ComparedMetric, retain_robust_ranks};
+use shardlab_ui::player::Player;
+use shardlab_ui::widgets::button::Button;
+use shardlab_worker::parameter_sweep::{VariantResult, Variants};
+
+const SEED_COUNT: u32 = 10;
+
+/// Minimum, median and maximum of a metric across seeds, each with its run.
+pub type SeedRange<'m> = [(f64, &'m VariantResult); 3];
+
+/// Runs with other seeds, shared by the bar charts and the metrics table.
+#[derive(Clone, Copy)]
+pub struct SeedVariance {
+    player: Player,
+    /// Empty until the user starts the runs.
+    pub seeds: VariantRuns,
+    /// False for static placement, which gives the same result with every seed.
+    pub is_seed_dependent: Memo<bool>,
+}
+
+impl SeedVariance {
+    #[must_use]
+    pub fn new(player: Player) -> Self {
+        let seeds = VariantRuns::default();
+        Effect::new(move || {
+            // An edit invalidates the results.
+            player.text.track();
+            seeds.clear();
+        });
+        let is_seed_dependent = player.watch_text(|session| {
+            session.scenario().active_clusters().any(|spec| {
+                spec.kind.lab().has_machines || spec.kind.capabilities().has_builtin_workload()
+            })
+        });
+        Self { player, seeds, is_seed_dependent }
+    }
+
+    /// Clears the best and worst marks that may be noise. Clears all marks until every seed has
+    /// run.
+    #[must_use]
+    pub fn retain_significant(
+        self,
+        mut metrics: Vec<ComparedMetric>,
+        names: &[String],
+    ) -> Vec<ComparedMetric> {
+        for compared in metrics.iter_mut().filter(|_| self.is_seed_dependent.get()) {
+            let ranges: Vec<_> = self.seeds.members.with(|seeds| {
+                let all = if seeds.len() < SEED_COUNT as usize { &[] } else { &seeds[..] };
+                let bounds = |range: SeedRange<'_>| (range[0].0, range[2].0);
+                seed_ranges(compared, names, all).into_iter().map(|it| it.map(bounds)).collect()
+            });
+            retain_robust_ranks(&mut compared.cells, &ranges);
+        }
+        metrics
+    }
+}
+
+/// The range of a metric across seeds, for each cluster.
+#[must_use]
+pub fn seed_ranges<'m>(
+    compared: &ComparedMetric,
+    names: &[String],
+    seeds: &'m [VariantResult],
+) -> Vec<Option<SeedRange<'m>>> {
+    let range_of = |name: &String| {
+        let values =
+            seeds.iter().filter_map(|seed| Some((seed.metric(&compared.name, name)?.value, seed)));
+        let mut values: Vec<(f64, &VariantResult)> = values.collect();
+        values.sort_by(|a, b| a.0.total_cmp(&b.0));
+        Some([*values.first()?, values[values.len() / 2], *values.last()?])
+    };
+    names.iter().map(range_of).collect()
+}
+
+/// Hidden if the results do not depend on the seed.
+#[component]
+pub fn RunSeedsButton(
+    luck: SeedVariance,
+    /// The `data-role` attribute, for tests.
+    role_name: &'static str,
+    /// Explanation shown once there are results.
+    told: &'static str,
+) -> impl IntoView {
+    let seeds = luck.seeds;
+    let start = move |()| seeds.start(luck.player, Variants::Seeds(SEED_COUNT));
+    let label = Memo::new(move |_| match seeds.total.get() {
+        0 => format!("Best, or lucky? Run {SEED_COUNT} seeds"),
+        total => format!("{} of {total} seeds", seeds.members.with(Vec::len)),
+    });
+    view! {
+        <Show when=move || luck.is_seed_dependent.get()>
+            <div class="button-row luck">
+                <Button label=label class="small" role_name=role_name disabled=Memo::new(move |_| seeds.is_pending()) on_press=start />
+                <Show when=move || !seeds.members.with(Vec::is_empty)><span class="quiet">{told}</span></Show>
+            </div>
+            <WorkerBoundary worker=seeds.worker />
+        </Show>
+    }
+}

@@ -1,0 +1,50 @@
+//! The state of a worker job that runs variants of the current scenario.
+
+use leptos::prelude::*;
+use shardlab_ui::player::Player;
+use shardlab_worker::parameter_sweep::{
+    ParameterSweepJob, ParameterSweepResponse, VariantResult, Variants,
+};
+use shardlab_worker::{Attachments, Worker};
+
+/// The variants that have run so far.
+#[derive(Clone, Copy, Default)]
+pub struct VariantRuns {
+    /// The finished runs, in order.
+    pub members: RwSignal<Vec<VariantResult>>,
+    /// The number of variants; zero until the worker has reported it.
+    pub total: RwSignal<u32>,
+    /// Stopping the worker keeps the finished runs.
+    pub worker: Worker,
+}
+
+impl VariantRuns {
+    /// Runs variants of the player's scenario, replacing earlier results.
+    pub fn start(self, player: Player, variants: Variants) {
+        self.clear();
+        let scenario = player.text.get_untracked();
+        let files = player.read(|session| Attachments::new(&session.files()));
+        self.worker.start(ParameterSweepJob { scenario, files, variants }, move |response| {
+            match response {
+                ParameterSweepResponse::Total(total) => self.total.set(total),
+                ParameterSweepResponse::Member(member) => {
+                    self.members.update(|members| members.push(member));
+                }
+                ParameterSweepResponse::Done => self.worker.stop(),
+            }
+        });
+    }
+
+    /// Cancels the job and discards its results.
+    pub fn clear(self) {
+        self.worker.reset();
+        self.members.set(Vec::new());
+        self.total.set(0);
+    }
+
+    /// Whether more members are expected. Reactive.
+    #[must_use]
+    pub fn is_pending(self) -> bool {
+        self.worker.is_running() && self.members.with(Vec::len) < self.total.get() as usize
+    }
+}

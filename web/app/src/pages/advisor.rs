@@ -1,0 +1,557 @@
+//! The shard key advisor: samples a CSV table in the browser and evaluates each candidate key.
+
+use leptos::either::Either;
+use leptos::html;
+use leptos::prelude::*;
+use leptos::task::spawn_local;
+use std::cell::RefCell;
+use std::time::Duration;
+use wasm_bindgen_futures::JsFuture;
+use web_sys::{DragEvent, Event, File, HtmlInputElement};
+
+use crate::panels::files::{TABLE, read_chunk};
+use shardlab_layout::unit;
+use shardlab_ui::player::encode_link;
+use shardlab_ui::player::fact::placement_scenario;
+use shardlab_ui::player::fact::shard_key::{
+    self, Advice, Candidate, ShardingRequirements, TableSample,
+};
+use shardlab_ui::views::chart::Tables;
+use shardlab_ui::views::sort::TableSort;
+use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::icon::Wordmark;
+use shardlab_ui::widgets::theme::ThemeSwitch;
+
+/// Files are read in chunks to keep the page responsive.
+const CHUNK_BYTES: f64 = 1_048_576.0;
+/// Larger files are sampled with this many evenly spaced chunks.
+const MAX_CHUNKS: f64 = 64.0;
+const DEBOUNCE_MS: u64 = 400;
+
+thread_local! {
+    /// The last workload input, restored when the user returns from the lab.
+    static ASKED: RefCell<Option<WorkloadInput>> = const { RefCell::new(None) };
+}
+
+#[derive(Clone, Default)]
+struct WorkloadInput {
+    queries: String,
+    /// The queries were guessed from the column names.
+    guessed: bool,
+    /// Assumptions behind synthetic rows.
+    assumptions: String,
+}
+
+#[derive(Clone)]
+struct Analysis {
+    candidates: Vec<Candidate>,
+    advice: Advice,
+    workload: ShardingRequirements,
+}
+
+#[derive(Clone, Copy)]
+struct AdvisorState {
+    sample: StoredValue<Option<TableSample>, LocalStorage>,
+    /// The table's name and the fraction of it that was read.
+    table: RwSignal<(String, f64)>,
+    nodes: RwSignal<u32>,
+    nodes_after: RwSignal<u32>,
+    replicas: RwSignal<u32>,
+    /// Also evaluate column pairs that no query filters on.
+    every_pair: RwSignal<bool>,
+    queries: RwSignal<String>,
+    /// The queries were guessed from the column names.
+    guessed: RwSignal<bool>,
+    /// Assumptions behind synthetic rows.
+    assumptions: RwSignal<String>,
+    status: RwSignal<String>,
+    query_error: RwSignal<String>,
+    /// The latest analysis, if any, or why the table could not be read.
+    analysis: RwSignal<Result<Option<Analysis>, String>>,
+    /// Incremented for each task; tasks of an older generation stop.
+    generation: StoredValue<u32>,
+}
+
+impl AdvisorState {
+    fn new() -> Self {
+        Self {
+            sample: StoredValue::new_local(None),
+            table: RwSignal::new((String::new(), 1.0)),
+            nodes: RwSignal::new(8),
+            nodes_after: RwSignal::new(9),
+            replicas: RwSignal::new(3),
+            every_pair: RwSignal::new(false),
+            queries: RwSignal::new(String::new()),
+            guessed: RwSignal::new(false),
+            assumptions: RwSignal::new(String::new()),
+            status: RwSignal::new(String::new()),
+            query_error: RwSignal::new(String::new()),
+            analysis: RwSignal::new(Ok(None)),
+            generation: StoredValue::new(0),
+        }
+    }
+
+    fn next_generation(self) -> u32 {
+        if self.analysis.with_untracked(Result::is_err) {
+            self.analysis.set(Ok(None));
+        }
+        self.query_error.set(String::new());
+        self.generation.update_value(|generation| *generation += 1);
+        self.generation.get_value()
+    }
+
+    fn is_current(self, generation: u32) -> bool {
+        self.generation.try_get_value() == Some(generation)
+    }
+
+    fn fail(self, text: String) {
+        self.status.set(String::new());
+        self.analysis.set(Err(text));
+    }
+
+    /// Reports invalid queries, keeping the analysis of the last valid ones.
+    fn reject_queries(self, text: String) {
+        self.status.set(String::new());
+        self.query_error.set(text);
+    }
+
+    fn load_example(self) {
+        let input = WorkloadInput {
+            queries: shard_key::example::QUERIES.to_owned(),
+            ..WorkloadInput::default()
+        };
+        self.load_generated("shop-orders.csv", shard_key::example::table().as_bytes(), Some(input));
+    }
+
+    /// Generates synthetic rows from a header line or `CREATE TABLE`.
+    fn synthesize(self, text: &str) {
+        match shard_key::synthetic::table(text) {
+            Ok(generated) => {
+                let input = WorkloadInput {
+                    assumptions: generated.assumptions,
+                    guessed: true,
+                    ..WorkloadInput::default()
+                };
+                self.load_generated("invented.csv", &generated.csv, Some(input));
+            }
+            Err(text) => {
+                self.next_generation();
+                self.fail(text);
+            }
+        }
+    }
+
+    /// Wraps generated CSV in a `File`, so that the lab can load it like an upload.
+    fn load_generated(self, name: &str, csv: &[u8], input: Option<WorkloadInput>) {
+        let parts = js_sys::Array::of1(&js_sys::Uint8Array::from(csv));
+        if let Ok(file) = File::new_with_u8_array_sequence(&parts, name) {
+            self.read(file, input);
+        }
+    }
+
+    /// Samples a table and analyzes it. Without `input`, the queries are guessed.
+    fn read(self, file: File, input: Option<WorkloadInput>) {
+        TABLE.set(Some(file.clone()));
+        let generation = self.next_generation();
+        self.analysis.set(Ok(None));
+        spawn_local(async move {
+            let name = file.name();
+            let chunks = (file.size() / CHUNK_BYTES).ceil().max(1.0);
+            let step = (chunks / MAX_CHUNKS).max(1.0);
+            let (mut sample, mut at) = (None::<TableSample>, 0.0);
+            while at < chunks {
+                let from = at.floor() * CHUNK_BYTES;
+                let chunk = read_chunk(&file, from, from + CHUNK_BYTES).await;
+                if !self.is_current(generation) {
+                    return;
+                }
+                let Some(mut chunk) = chunk else {
+                    return self.fail(format!("{name} cannot be read by this browser."));
+                };
+                if chunk.iter().take(4_096).filter(|byte| **byte == 0).count() > 8 {
+                    return self.fail(format!(
+                        "{name} is no text: save it as CSV or plain text, in UTF-8."
+                    ));
+                }
+                at += step;
+                if step > 1.0 {
+                    // Non-adjacent chunks are trimmed to whole rows.
+                    let end =
+                        chunk.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
+                    chunk.truncate(end);
+                    let start = chunk.iter().position(|byte| *byte == b'\n').map_or(0, |at| at + 1);
+                    chunk.drain(..if from > 0.0 { start } else { 0 });
+                }
+                let sample = sample.get_or_insert_with(|| TableSample::new(&chunk));
+                sample.read(&chunk, at >= chunks);
+                if sample.pending_bytes() as f64 > CHUNK_BYTES {
+                    return self.fail(format!(
+                        "{name} has a cell without an end: a quotation mark may be missing."
+                    ));
+                }
+                self.status.set(format!(
+                    "Reading {name}: {} rows, {}",
+                    unit::with_commas(sample.total_rows),
+                    unit::percent((at / chunks).min(1.0))
+                ));
+            }
+            let Some(sample) = sample.filter(|sample| sample.sampled_rows() > 0) else {
+                return self.fail(format!("{name} has no rows under its first line."));
+            };
+            let WorkloadInput { queries, guessed, assumptions } = input
+                .unwrap_or_else(|| WorkloadInput { guessed: true, ..WorkloadInput::default() });
+            self.queries.set(match queries.is_empty() {
+                true => shard_key::guess_queries(&sample.names),
+                false => queries,
+            });
+            self.guessed.set(guessed);
+            self.assumptions.set(assumptions);
+            self.sample.set_value(Some(sample));
+            self.table.set((name, 1.0 / step));
+            self.measure();
+        });
+    }
+
+    /// Evaluates the candidate keys, yielding to the browser between them.
+    fn measure(self) {
+        let generation = self.next_generation();
+        let (nodes, nodes_after) = (self.nodes.get_untracked(), self.nodes_after.get_untracked());
+        let input = self.queries.get_untracked();
+        if input.trim().is_empty() {
+            return self.reject_queries(
+                "Say how the table is asked: that decides between keys.".to_owned(),
+            );
+        }
+        let Some(queries) = self.sample.with_value(|sample| {
+            sample.as_ref().map(|sample| shard_key::parse_queries(&input, &sample.names))
+        }) else {
+            return;
+        };
+        let workload = match queries {
+            Ok(queries) => ShardingRequirements {
+                nodes,
+                target_nodes: nodes_after,
+                queries,
+                guessed: self.guessed.get_untracked(),
+            },
+            Err(text) => return self.reject_queries(text),
+        };
+        let assumptions = self.assumptions.get_untracked();
+        ASKED.set(Some(WorkloadInput { queries: input, guessed: workload.guessed, assumptions }));
+        let count = self.sample.with_value(|it| it.as_ref().map_or(0, |sample| sample.names.len()));
+        let all = shard_key::candidates(count, &workload.queries, self.every_pair.get_untracked());
+        spawn_local(async move {
+            let mut candidates = Vec::new();
+            for (at, columns) in all.iter().enumerate() {
+                self.status.set(format!("Measuring key {} of {}", at + 1, all.len()));
+                yield_to_browser().await;
+                if !self.is_current(generation) {
+                    return;
+                }
+                candidates.extend(self.sample.with_value(|sample| {
+                    sample
+                        .as_ref()
+                        .and_then(|sample| shard_key::measure(sample, columns, &workload))
+                }));
+            }
+            let advice = self.sample.with_value(|sample| {
+                sample.as_ref().and_then(|it| shard_key::advise(&candidates, &it.names, &workload))
+            });
+            self.status.set(String::new());
+            self.analysis.set(Ok(advice.map(|advice| Analysis { candidates, advice, workload })));
+        });
+    }
+
+    fn names(self) -> Vec<String> {
+        self.sample.with_value(|it| it.as_ref().map(|it| it.names.clone())).unwrap_or_default()
+    }
+}
+
+async fn yield_to_browser() {
+    let promise = js_sys::Promise::new(&mut |done, _| {
+        set_timeout(
+            move || {
+                let _ = done.call0(&wasm_bindgen::JsValue::NULL);
+            },
+            Duration::ZERO,
+        );
+    });
+    let _ = JsFuture::from(promise).await;
+}
+
+#[component]
+pub fn ShardKeyAdvisor() -> impl IntoView {
+    let choice = AdvisorState::new();
+    // Restore the table when the user returns from the lab.
+    if let Some(table) = TABLE.with_borrow(Clone::clone) {
+        choice.read(table, ASKED.with_borrow(Clone::clone));
+    }
+    let edit_count = StoredValue::new(0_u32);
+    let measure_debounced = move || {
+        edit_count.update_value(|number| *number += 1);
+        let this_edit = edit_count.get_value();
+        set_timeout(
+            move || {
+                if edit_count.try_get_value() == Some(this_edit) {
+                    choice.measure();
+                }
+            },
+            Duration::from_millis(DEBOUNCE_MS),
+        );
+    };
+    let number = move |label: &'static str, role: &'static str, target: RwSignal<u32>, max: u32| {
+        let on_input = move |event: Event| {
+            let given = event_target_value(&event).parse().ok();
+            if let Some(number) = given.filter(|it| (1..=shard_key::MAX_NODES).contains(it)) {
+                target.set(number);
+                measure_debounced();
+            }
+        };
+        view! {
+            <div class="choose-number">
+                <label>
+                    {label}
+                    <input class="field" type="number" min="1" max="1000" data-role=role prop:value=move || target.get().to_string() on:input=on_input />
+                </label>
+                <input type="range" min="1" max=max aria-label=label prop:value=move || target.get().to_string() on:input=on_input />
+            </div>
+        }
+    };
+    let columns = NodeRef::<html::Textarea>::new();
+    let synthesize = move |()| {
+        if let Some(field) = columns.get_untracked() {
+            choice.synthesize(&field.value());
+        }
+    };
+    let answer = move || {
+        choice.analysis.get().map(|analysis| {
+            analysis.map(|analysis| view! { <Recommendation choice=choice found=analysis /> })
+        })
+    };
+    let alert = |errors: ArcRwSignal<Errors>| {
+        let message =
+            move || errors.read().iter().map(|(_, error)| error.to_string()).collect::<String>();
+        view! { <p class="state fault" role="alert">{message}</p> }
+    };
+    view! {
+        <div class="gallery-page">
+            <header class="header wide">
+                <a class="wordmark" href="#" title="To the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
+                <div class="header-tools"><ThemeSwitch /></div>
+            </header>
+            <main class="choose"
+                on:dragover=move |event: DragEvent| event.prevent_default()
+                on:drop=move |event: DragEvent| {
+                    event.prevent_default();
+                    let files = event.data_transfer().and_then(|data| data.files());
+                    if let Some(file) = files.and_then(|files| files.get(0)) {
+                        choice.read(file, None);
+                    }
+                }
+            >
+                <h1>"Which column should be the shard key?"</h1>
+                <p class="quiet">"Give a table as CSV, with the names of its columns in the first line. It is read in this page and sent nowhere."</p>
+                <div class="button-row">
+                    <label class="button main">
+                        "Choose a table"
+                        <input class="hidden-words" type="file" accept=".csv,.tsv,.txt,text/*" data-role="choose-file"
+                            on:change=move |event: Event| {
+                                let input = event_target::<HtmlInputElement>(&event);
+                                if let Some(file) = input.files().and_then(|files| files.get(0)) {
+                                    choice.read(file, None);
+                                }
+                                input.set_value("");
+                            } />
+                    </label>
+                    <Button label="Try it on an example" role_name="choose-example" on_press=move |()| choice.load_example() />
+                </div>
+                <details class="choose-columns">
+                    <summary>"No table at hand? Write its columns"</summary>
+                    <label>
+                        "A header line or a CREATE TABLE; the rows are invented"
+                        <textarea class="field pasted" rows="4" spellcheck="false" data-role="choose-columns" node_ref=columns
+                            placeholder="id, tenant_id, status, created_at"></textarea>
+                    </label>
+                    <div class="button-row"><Button label="Invent rows" class="small" role_name="choose-invent" on_press=synthesize /></div>
+                </details>
+                <Show when=move || choice.table.with(|table| !table.0.is_empty())>
+                    <form class="choose-form" on:submit=|event| event.prevent_default()>
+                        <label class="choose-queries">
+                            "How it is asked: columns that a query gives, with its share"
+                            <input class="field" spellcheck="false" autocomplete="off" data-role="choose-queries"
+                                aria-invalid=move || choice.query_error.with(|text| !text.is_empty()).to_string()
+                                prop:value=move || choice.queries.get()
+                                on:input=move |event: Event| {
+                                    choice.guessed.set(false);
+                                    choice.queries.set(event_target_value(&event));
+                                    measure_debounced();
+                                } />
+                        </label>
+                        {number("Nodes", "choose-nodes", choice.nodes, 64)}
+                        {number("And then", "choose-then", choice.nodes_after, 64)}
+                        {number("Replicas of each", "choose-replicas", choice.replicas, 7)}
+                    </form>
+                    {move || Some(choice.query_error.get()).filter(|text| !text.is_empty()).map(|text| view! {
+                        <p class="state fault" role="alert">{text}" The answer below is for the queries before."</p>
+                    })}
+                    <p hidden=move || !choice.guessed.get()>"These queries are guessed from the names of the columns. Write yours, such as “user_id 70%, created range 30%”."</p>
+                    <p hidden=move || choice.assumptions.with(String::is_empty)>"The rows are invented. "{move || choice.assumptions.get()}" One large value would change the answer."</p>
+                </Show>
+                <p role="status" class="quiet" data-role="choose-busy">{move || choice.status.get()}</p>
+                <ErrorBoundary fallback=alert>{answer}</ErrorBoundary>
+                <div class="button-row" hidden=move || choice.analysis.with(|analysis| !matches!(analysis, Ok(Some(_))))>
+                    <Button label="Also the pairs that no query gives" class="small" role_name="choose-pairs" pressed=choice.every_pair
+                        on_press=move |()| {
+                            choice.every_pair.update(|it| *it = !*it);
+                            choice.measure();
+                        } />
+                </div>
+            </main>
+        </div>
+    }
+}
+
+/// The recommended key and the table of all candidates.
+#[component]
+fn Recommendation(choice: AdvisorState, found: Analysis) -> impl IntoView {
+    let Analysis { candidates, advice, workload } = found;
+    let names = choice.names();
+    let (table, fraction_read) = choice.table.get_untracked();
+    let (seen, sampled) = choice.sample.with_value(|it| {
+        it.as_ref().map_or((0, 0), |it| (it.total_rows, it.sampled_rows() as u64))
+    });
+    let measured = if seen == sampled && fraction_read >= 1.0 {
+        format!("All {} rows of {table}.", unit::with_commas(seen))
+    } else {
+        let all = unit::count(seen as f64 / fraction_read);
+        let sampled = unit::with_commas(sampled);
+        let error = match fraction_read < 1.0 {
+            true => format!(
+                ", in {MAX_CHUNKS} blocks spread over the file. A share is within 0.3 % of the whole table's if its rows are in no order; of a column by which it is sorted, within {}",
+                unit::percent(2.0 / MAX_CHUNKS)
+            ),
+            false => ": a share is within 0.3 % of the whole table's".to_owned(),
+        };
+        format!(
+            "{sampled} rows of {table}, drawn by lot from about {all}{error}. Values are those of the sample; the table has at least as many."
+        )
+    };
+    let list = |text: Vec<String>| {
+        view! { <ul>{text.into_iter().map(|text| view! { <li>{text}</li> }).collect_view()}</ul> }
+    };
+    let load = format!("Max/mean load, {} nodes", workload.nodes);
+    let moved = format!("Moved, {} to {} nodes", workload.nodes, workload.target_nodes);
+    // No node has two replicas of a row.
+    let replicas = choice.replicas.get_untracked().min(workload.target_nodes);
+    // A row that changes its shard goes to every replica of the new one.
+    let scale = f64::from(replicas) * seen as f64 / fraction_read / sampled.max(1) as f64;
+    let data_moved = format!("Data moved, × {replicas}");
+    let lines: Vec<Vec<String>> = advice
+        .ranking
+        .iter()
+        .map(|at| {
+            let it = &candidates[*at];
+            vec![
+                shard_key::candidate_name(it, &names),
+                unit::with_commas(it.distinct as u64),
+                if it.is_unique { "each once".to_owned() } else { it.top.0.clone() },
+                if it.is_unique { "one".to_owned() } else { unit::percent(it.top.1) },
+                format!("{:.2}", it.imbalance),
+                format!("{:.1}", it.mean_fan_out),
+                unit::percent(it.peak_query_share),
+                unit::percent(it.moved),
+                unit::bytes(it.moved_bytes as f64 * scale),
+                shard_key::describe_flaw(it, &workload).unwrap_or_default(),
+            ]
+        })
+        .collect();
+    let ranked: Vec<Candidate> = advice.ranking.iter().map(|at| candidates[*at].clone()).collect();
+    let count = ranked.len();
+    let links: Vec<Option<String>> = ranked
+        .iter()
+        .zip(&lines)
+        .map(|(it, line)| {
+            (it.key.columns.len() == 1 && !it.key.by_range).then(|| {
+                format!(
+                    "#{}",
+                    encode_link(&placement_scenario(
+                        &table,
+                        &line[0],
+                        (workload.nodes, workload.target_nodes)
+                    ))
+                )
+            })
+        })
+        .collect();
+    // The sort key of a cell.
+    let value = move |column: usize, at: usize| {
+        let it = &ranked[at];
+        let bytes = it.moved_bytes as f64;
+        [
+            at as f64,
+            it.distinct as f64,
+            0.0,
+            it.top.1,
+            it.imbalance,
+            it.mean_fan_out,
+            it.peak_query_share,
+            it.moved,
+            bytes,
+        ][column]
+    };
+    let sort = TableSort::default();
+    let headers = [
+        "Key",
+        "Values",
+        "Most frequent",
+        "Its rows",
+        &load,
+        "Nodes per query",
+        "Busiest node answers",
+        &moved,
+        &data_moved,
+        "Against it",
+    ];
+    let headers = headers.into_iter().enumerate().map(|(at, head)| match at {
+        0 | 2 | 9 => Either::Left(view! { <th scope="col">{head.to_owned()}</th> }),
+        _ => Either::Right(sort.header(at, head, head.to_owned().into_any())),
+    });
+    let row = move |at: usize| {
+        let link = links[at].clone();
+        let mut cells = lines[at].clone().into_iter();
+        let key = cells.next().unwrap_or_default();
+        view! {
+            <tr class:best=at == 0>
+                <th scope="row">{match link {
+                    Some(link) => Either::Left(view! { <a href=link title="See where its keys go">{key}</a> }),
+                    None => Either::Right(key),
+                }}</th>
+                {cells.map(|cell| view! { <td>{cell}</td> }).collect_view()}
+            </tr>
+        }
+    };
+    let all = view! {
+        <div class="compare-scroll" tabindex="0" role="region" aria-label="All keys">
+            <table class="metrics compare-table">
+                <caption>{measured}</caption>
+                <thead><tr>{headers.collect_view()}</tr></thead>
+                <tbody>{move || sort.sorted_indices(count, &value).into_iter().map(&row).collect_view()}</tbody>
+            </table>
+        </div>
+    };
+    view! {
+        <section class="chosen" data-role="choose-answer" aria-label="The answer">
+            <h2>{advice.headline.clone()}</h2>
+            {list(advice.reasons.clone())}
+            {(!advice.steps.is_empty()).then(|| view! {
+                <h3>"What to do"</h3>
+                {list(advice.steps.clone())}
+            })}
+            {(!advice.caveats.is_empty()).then(|| view! {
+                <h3>"What would change that"</h3>
+                {list(advice.caveats.clone())}
+            })}
+            <Tables title="All keys">{all}</Tables>
+        </section>
+    }
+}

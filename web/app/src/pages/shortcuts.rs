@@ -1,0 +1,194 @@
+//! Keyboard shortcuts of the lab page.
+
+use leptos::prelude::*;
+use wasm_bindgen::JsCast;
+use web_sys::KeyboardEvent;
+
+use crate::panels::caption;
+use shardlab_ui::player::fact::{PowerState, Role};
+use shardlab_ui::player::{Player, SelectedItem};
+
+#[must_use]
+pub fn help_entries() -> Vec<(&'static str, &'static str)> {
+    vec![
+        ("Space", "Play or pause"),
+        (". ,", "One event on, one back"),
+        ("M", "To the next message"),
+        ("→ ←", "On and back by a hundredth; with Shift by a tenth"),
+        ("N P", "To the next or previous fault or note"),
+        ("< >", "To the previous or next step of the story"),
+        ("Home End", "To the start, to the end"),
+        ("[ ]", "Slower, faster"),
+        ("1 … 9", "Choose a node"),
+        ("C", "Crash or restart the chosen node"),
+        ("X", "Cut the chosen node off"),
+        ("H", "Heal the network"),
+        ("L", "Let the chosen node leave"),
+        ("Ctrl+Z Ctrl+Y", "Undo, redo the text"),
+        ("B", "Fork this run"),
+        ("E", "Write in the script"),
+        ("S", "Copy a link to this moment"),
+        ("Tab Enter", "Walk the stage, open the inspector"),
+        ("T", "The ring, or messages over time"),
+        ("V", "What the clients saw"),
+        ("R", "Results as charts"),
+        ("Esc", "Deselect, close, cancel a jump"),
+        ("?", "These keys"),
+    ]
+}
+
+/// A shortcut that the page handles, rather than the player.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PageCommand {
+    ToggleHelp,
+    ToggleMessages,
+    ToggleHistory,
+    ToggleResults,
+    /// Copy a link.
+    Share,
+    FocusEditor,
+    /// Close the help and the notice.
+    Close,
+}
+
+fn is_typing(event: &KeyboardEvent) -> bool {
+    event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok()).is_some_and(
+        |element| {
+            matches!(
+                element.tag_name().to_ascii_lowercase().as_str(),
+                "textarea" | "input" | "select"
+            )
+        },
+    )
+}
+
+fn targets_button(event: &KeyboardEvent) -> bool {
+    event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok()).is_some_and(
+        |element| {
+            matches!(element.tag_name().to_ascii_lowercase().as_str(), "button" | "a" | "summary")
+        },
+    )
+}
+
+/// Applies a player shortcut, or returns the command for the page to handle.
+pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> {
+    if is_typing(event) || event.alt_key() {
+        return None;
+    }
+    let key = event.key();
+    if event.ctrl_key() || event.meta_key() {
+        match key.as_str() {
+            "z" | "Z" if event.shift_key() => player.redo(),
+            "z" => player.undo(),
+            "y" => player.redo(),
+            _ => return None,
+        }
+        event.prevent_default();
+        return None;
+    }
+    if matches!(key.as_str(), " " | "Enter") && targets_button(event) {
+        return None;
+    }
+    let end = player.read(|session| session.end().0);
+    let step = if event.shift_key() { end / 10 } else { end / 100 }.max(1);
+    let now = player.read(|session| session.seek_target().0);
+    match key.as_str() {
+        " " | "k" | "K" => player.toggle(),
+        "." => player.step_event(),
+        "," => player.step_back(),
+        ">" => drop(caption::step(player, true)),
+        "<" => drop(caption::step(player, false)),
+        "m" | "M" => player.step_message(),
+        "ArrowRight" => player.seek(now + step),
+        "ArrowLeft" => player.seek(now.saturating_sub(step)),
+        "Home" => player.seek(0),
+        "End" => player.seek(end),
+        "[" => player.adjust_speed(-1),
+        "]" => player.adjust_speed(1),
+        "n" | "N" => jump_to_marker(player, now, true),
+        "p" | "P" => jump_to_marker(player, now, false),
+        "c" | "C" => toggle_crash(player),
+        "x" | "X" => act_on_selected(player, |name| format!("cut {name}")),
+        "l" | "L" => act_on_selected(player, |name| format!("leave {name}")),
+        "h" | "H" => player.inject("heal"),
+        "b" | "B" => player.fork(),
+        "e" | "E" => return Some(PageCommand::FocusEditor),
+        "s" | "S" => return Some(PageCommand::Share),
+        "t" | "T" => return Some(PageCommand::ToggleMessages),
+        "v" | "V" => return Some(PageCommand::ToggleHistory),
+        "r" | "R" => return Some(PageCommand::ToggleResults),
+        "?" => return Some(PageCommand::ToggleHelp),
+        "Escape" => {
+            if player
+                .read(|session| session.startup_progress().is_none() && session.has_pending_work())
+            {
+                player.cancel();
+            }
+            player.clear_selection();
+            return Some(PageCommand::Close);
+        }
+        digit if digit.len() == 1 && digit.as_bytes()[0].is_ascii_digit() => {
+            select_nth_node(player, digit)
+        }
+        _ => return None,
+    }
+    event.prevent_default();
+    None
+}
+
+/// Seeks to the next or previous fault, annotation or caption.
+fn jump_to_marker(player: Player, now: u64, forward: bool) {
+    let target = player.lanes.with_untracked(|lanes| {
+        let marks = lanes.faults.iter().chain(&lanes.notes).chain(&lanes.captions);
+        let times = marks.map(|mark| mark.at.0);
+        if forward {
+            times.filter(|at| *at > now).min()
+        } else {
+            times.filter(|at| *at < now).max()
+        }
+    });
+    if let Some(at) = target {
+        player.pause();
+        player.seek(at);
+    }
+}
+
+fn selected_node(player: Player) -> Option<String> {
+    player.selection.with_untracked(|selected| {
+        selected.iter().find_map(|item| {
+            if let SelectedItem::Node(name) = item { Some(name.clone()) } else { None }
+        })
+    })
+}
+
+fn act_on_selected(player: Player, statement: impl Fn(&str) -> String) {
+    if let Some(name) = selected_node(player) {
+        player.inject(&statement(&name));
+    }
+}
+
+fn toggle_crash(player: Player) {
+    let down = |name: &str| {
+        player.snapshot.with_untracked(|snapshot| {
+            snapshot.nodes.iter().any(|node| node.name == name && node.power == PowerState::Down)
+        })
+    };
+    act_on_selected(player, |name| {
+        if down(name) { format!("restart {name}") } else { format!("crash {name}") }
+    });
+}
+
+fn select_nth_node(player: Player, digit: &str) {
+    let index: usize = digit.parse().unwrap_or(0);
+    let name = player.snapshot.with_untracked(|snapshot| {
+        snapshot
+            .nodes
+            .iter()
+            .filter(|node| matches!(node.role, Role::Storage | Role::Replica))
+            .nth(index.wrapping_sub(1))
+            .map(|node| node.name.clone())
+    });
+    if let Some(name) = name {
+        player.select(SelectedItem::Node(name), false);
+    }
+}

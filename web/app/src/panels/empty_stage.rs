@@ -1,0 +1,25 @@
+//! Placeholder for a scenario without clusters, with suggested first lines.
+
+use leptos::prelude::*;
+
+use crate::panels::reference::add_line;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::Session;
+use shardlab_ui::widgets::button::Button;
+
+#[component]
+pub fn EmptyStage(player: Player) -> impl IntoView {
+    let empty = player.watch_text(|session| {
+        session.scenario().cluster_names().next().is_none() && Session::tables(session).is_empty()
+    });
+    view! {
+        <Show when=move || empty.get()>
+            <div class="stage-blank" data-role="blank">
+                <p>"Nothing runs yet: the text has no cluster. Begin with a line such as"</p>
+                <div class="button-row">
+                    {player.labs.views.iter().map(|lab_ui| lab_ui.starter_line).map(|line| view! { <Button label=line class="small mono" on_press=move |()| add_line(player, line) /> }).collect_view()}
+                </div>
+            </div>
+        </Show>
+    }
+}

@@ -1,0 +1,197 @@
+//! The history diagram: operations per client, linearization points and faults.
+
+use leptos::html;
+use leptos::prelude::*;
+use wasm_bindgen::JsCast;
+use web_sys::KeyboardEvent;
+
+use super::HistoryState;
+use shardlab_layout::history::{
+    BAR_HEIGHT, BarLayout, HistoryLayout, HistoryReport, OperationBar, POINT_RADIUS, lay_out,
+    truncate,
+};
+use shardlab_layout::point::format_px;
+use shardlab_layout::timeline::ticks;
+use shardlab_ui::widgets::focus::focusable;
+use shardlab_ui::widgets::measure::use_element_size;
+
+const LABEL_WIDTH: f64 = 72.0;
+const AXIS_HEIGHT: f64 = 28.0;
+const WIDTH_PER_BAR: f64 = 26.0;
+const MAX_WIDTH: f64 = 5_000.0;
+const MAX_UNSCROLLED_BARS: usize = 8;
+
+pub(super) fn history_diagram(
+    state: HistoryState,
+    story: Memo<Option<HistoryReport>>,
+) -> impl IntoView {
+    let node = NodeRef::<html::Div>::new();
+    let size = use_element_size(node);
+    let bars = Memo::new(move |_| story.get().map(|story| story.bars).unwrap_or_default());
+    let layout = Memo::new(move |_| {
+        let bars = bars.read();
+        let preferred_width = (bars.len() as f64 * WIDTH_PER_BAR).min(MAX_WIDTH);
+        // A short counterexample fits on screen; a long history scrolls.
+        let min_width = if bars.len() <= MAX_UNSCROLLED_BARS { 200.0 } else { 420.0 };
+        let width = (size.get().0 - LABEL_WIDTH - 12.0).max(preferred_width).max(min_width);
+        lay_out(&bars, width, AXIS_HEIGHT)
+    });
+    view! {
+        <div class="history-bars" node_ref=node>
+            <svg
+                width=move || format_px(LABEL_WIDTH + layout.with(|it| it.scale.width) + 8.0)
+                height=move || format_px(layout.with(|it| it.height))
+                role="group"
+                aria-label="Operations by client over time"
+            >
+                {move || layout.with(|layout| layout.rows.iter().map(|row| view! {
+                    <line class="history-line" x1="0" x2="100%" y1=format_px(row.top) y2=format_px(row.top)></line>
+                    <text class="spacetime-name" x=format_px(LABEL_WIDTH - 10.0) y=format_px(row.y + 4.0) text-anchor="end">{row.client.clone()}</text>
+                }).collect_view())}
+                <Show when=move || !state.is_imported()
+                    fallback=|| view! { <text class="spacetime-time" x=format_px(LABEL_WIDTH) y="14">"in the order of calls and returns →"</text> }
+                >
+                    {move || ticks(layout.read().scale, 110.0).into_iter().map(|tick| {
+                        let x = format_px(LABEL_WIDTH + tick.x);
+                        view! {
+                            <line class="spacetime-tick" x1=x.clone() x2=x.clone() y1="20" y2="100%"></line>
+                            <text class="spacetime-time" x=x y="14" text-anchor="middle">{tick.label}</text>
+                        }
+                    }).collect_view()}
+                    {move || faults(state, layout)}
+                </Show>
+                {move || {
+                    let (layout, bars) = (layout.read(), bars.read());
+                    let pairs = || layout.positions.iter().zip(bars.iter());
+                    let marks = pairs().map(|(geometry, bar)| operation_bar(state, geometry, bar)).collect_view();
+                    (marks, pairs().filter_map(|(geometry, bar)| linearization_point(geometry, bar)).collect_view())
+                }}
+            </svg>
+        </div>
+    }
+}
+
+/// Markers for the faults within the visible time range.
+fn faults(state: HistoryState, layout: Memo<HistoryLayout>) -> impl IntoView {
+    state.player.lanes.with(|lanes| {
+        layout.with(|layout| {
+            let inside = lanes.faults.iter().filter(|fault| layout.scale.contains(fault.at.0));
+            inside
+                .map(|fault| {
+                    let x = format_px(LABEL_WIDTH + layout.scale.x(fault.at.0));
+                    view! {
+                        <g class="history-fault">
+                            <title>{fault.text.clone()}</title>
+                            <line x1=x.clone() x2=x.clone() y1="24" y2="100%"></line>
+                            <path d="M0 18L6 28H-6Z" transform=format!("translate({x},0)")></path>
+                        </g>
+                    }
+                })
+                .collect_view()
+        })
+    })
+}
+
+fn operation_bar(
+    state: HistoryState,
+    geometry: &BarLayout,
+    bar: &OperationBar,
+) -> impl IntoView + use<> {
+    let (x, y, width) = (LABEL_WIDTH + geometry.x, geometry.y, geometry.width);
+    let mut class = String::from("operation");
+    for (enabled, name) in [
+        (bar.culprit, " culprit"),
+        (bar.in_counterexample, " proves"),
+        (bar.to.is_none(), " open"),
+        (bar.is_read, " reads"),
+    ] {
+        if enabled {
+            class += name;
+        }
+    }
+    let sign = if bar.culprit { "✗ " } else { "" };
+    let words = truncate(&format!("{sign}{}", bar.label), geometry.max_chars);
+    let sentence = match (bar.culprit, bar.order, bar.to) {
+        (true, ..) => format!("{}: {}, fits no order", bar.client, bar.label),
+        (_, Some(number), _) => format!("{}: {}, {number} in the order", bar.client, bar.label),
+        (_, None, None) => format!("{}: {}, never returned", bar.client, bar.label),
+        _ => format!("{}: {}", bar.client, bar.label),
+    };
+    // An operation that never returned has no right edge.
+    let (end, bottom) = (x + width, y + BAR_HEIGHT);
+    let path = match bar.to {
+        Some(_) => {
+            format!(
+                "M{} {}H{}V{}H{}Z",
+                format_px(x),
+                format_px(y),
+                format_px(end),
+                format_px(bottom),
+                format_px(x)
+            )
+        }
+        None => format!(
+            "M{} {}H{}V{}H{}",
+            format_px(end),
+            format_px(y),
+            format_px(x),
+            format_px(bottom),
+            format_px(end)
+        ),
+    };
+    let (for_focus, for_click) = (bar.clone(), bar.clone());
+    view! {
+        <g class=class use:focusable role="button" aria-label=sentence.clone() data-role="operation"
+            on:focus=move |_| state.focused.set(Some(for_focus.clone()))
+            on:click=move |_| state.focused.set(Some(for_click.clone()))
+            on:keydown=move_focus
+        >
+            <title>{sentence.clone()}</title>
+            <rect class="operation-reach" x=format_px(x) y=format_px(y - 14.0) width=format_px(width.max(24.0)) height="34"></rect>
+            <path class="operation-bar" d=path></path>
+            <text class="operation-words" x=format_px(if geometry.align_end { end } else { x }) y=format_px(y - 5.0)
+                text-anchor=geometry.align_end.then_some("end")>{words}</text>
+            {bar.culprit.then(|| view! {
+                <path class="operation-cross" d="M-5 -5L5 5M5 -5L-5 5" transform=format!("translate({},{})", format_px(x + width / 2.0), format_px(y + BAR_HEIGHT / 2.0))></path>
+            })}
+        </g>
+    }
+}
+
+/// The operation's position in the linearization. Hidden from screen readers, since the bar's label
+/// includes it.
+fn linearization_point(geometry: &BarLayout, bar: &OperationBar) -> Option<impl IntoView + use<>> {
+    let (point, number) = geometry.point.zip(bar.order)?;
+    let middle = format!(
+        "translate({},{})",
+        format_px(LABEL_WIDTH + point),
+        format_px(geometry.y + BAR_HEIGHT / 2.0)
+    );
+    Some(view! {
+        <g class="operation-number" aria-hidden="true" transform=middle>
+            <circle r=format_px(POINT_RADIUS)></circle>
+            <text y="3.5" text-anchor="middle">{number.to_string()}</text>
+        </g>
+    })
+}
+
+/// Arrow keys move the focus between operations.
+fn move_focus(event: KeyboardEvent) {
+    let Some(current) =
+        event.current_target().and_then(|it| it.dyn_into::<web_sys::Element>().ok())
+    else {
+        return;
+    };
+    let next = match event.key().as_str() {
+        "ArrowRight" | "ArrowDown" => current.next_element_sibling(),
+        "ArrowLeft" | "ArrowUp" => current.previous_element_sibling(),
+        _ => return,
+    };
+    event.prevent_default();
+    event.stop_propagation();
+    if let Some(next) =
+        next.filter(|it| it.get_attribute("data-role").as_deref() == Some("operation"))
+    {
+        let _ = next.unchecked_into::<web_sys::SvgElement>().focus();
+    }
+}

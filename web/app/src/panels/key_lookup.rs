@@ -1,0 +1,43 @@
+//! Traces how a key is routed, in each cluster of the run and under the rules of real products.
+
+use leptos::prelude::*;
+use web_sys::Event;
+
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::KeyLookupView;
+
+#[component]
+pub fn KeyLookup(player: Player) -> impl IntoView {
+    let lookups = Memo::new(move |_| {
+        player.text.track();
+        player.throttled_revision.track();
+        let key = player.lookup_key.get();
+        if key.is_empty() { Vec::new() } else { player.read(|session| session.locate_key(&key)) }
+    });
+    view! {
+        <div class="where" data-role="where">
+            <label class="where-field">
+                "Key"
+                <input class="field" type="text" data-role="where-key" placeholder="user:42" spellcheck="false" autocomplete="off"
+                    prop:value=move || player.lookup_key.get()
+                    on:input=move |event: Event| player.lookup_key.set(event_target_value(&event)) />
+            </label>
+            {move || lookups.get().into_iter().map(lookup_section).collect_view()}
+        </div>
+    }
+}
+
+fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
+    let is_cluster = lookup.cluster.is_some();
+    let row = |label: String, value: String| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
+    view! {
+        <section class="where-one" data-role="where-one" data-rule=lookup.rule.clone() data-owner=lookup.owner.clone()>
+            <h3>{lookup.rule.clone()}</h3>
+            <dl class="rows">
+                {lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view()}
+                {(is_cluster && !lookup.owner.is_empty()).then(|| view! { <div><dt>"owner"</dt><dd><strong>{lookup.owner.clone()}</strong></dd></div> })}
+                {(!lookup.replicas.is_empty()).then(|| row("copies would go to".to_owned(), lookup.replicas.join(", ")))}
+            </dl>
+        </section>
+    }
+}

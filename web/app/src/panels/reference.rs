@@ -1,0 +1,73 @@
+//! Searchable reference of the scenario language. Clicking an example adds it to the script.
+
+use leptos::either::Either;
+use leptos::prelude::*;
+use web_sys::Event;
+
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::{ReferenceEntry, ReferenceSection, search_reference, with_line};
+
+/// Appends a line to the scenario.
+pub fn add_line(player: Player, line: &str) {
+    player.edit(&with_line(&player.text.get_untracked(), line));
+}
+
+#[component]
+pub fn LanguageReference(player: Player) -> impl IntoView {
+    let query = RwSignal::new(String::new());
+    let status = RwSignal::new(String::new());
+    let found =
+        Memo::new(move |_| query.with(|query| search_reference(player.labs.engines, query)));
+    let add = move |line: &str| {
+        add_line(player, line);
+        status.set(format!("Added: {line}"));
+        scroll_editor_to_end();
+    };
+    let row = move |entry: ReferenceEntry| {
+        let line = entry.line.clone();
+        view! {
+            <div>
+                <dt>{entry.keyword}</dt>
+                <dd>
+                    <p>{entry.description}</p>
+                    <button type="button" class="book-line" title="Add this line to the script" on:click=move |_| add(&line)>
+                        {entry.line}
+                    </button>
+                </dd>
+            </div>
+        }
+    };
+    let chapter = move |chapter: ReferenceSection| {
+        view! {
+            <section>
+                <h3>{chapter.title}</h3>
+                <dl>{chapter.entries.into_iter().map(row).collect_view()}</dl>
+            </section>
+        }
+    };
+    view! {
+        <div class="book" data-role="book">
+            <input class="field" type="search" data-role="book-find" aria-label="Find a word" placeholder="Find a word: crash, p99, lease …"
+                spellcheck="false" autocomplete="off"
+                prop:value=move || query.get()
+                on:input=move |event: Event| query.set(event_target_value(&event)) />
+            <p class="hidden-words" role="status">{move || status.get()}</p>
+            {move || {
+                let chapters = found.get();
+                if chapters.is_empty() {
+                    return Either::Left(view! { <p class="quiet">{format!("No word of the language speaks of “{}”.", query.get().trim())}</p> });
+                }
+                Either::Right(chapters.into_iter().map(chapter).collect_view())
+            }}
+        </div>
+    }
+}
+
+/// Waits one frame, so that the new line has been rendered.
+fn scroll_editor_to_end() {
+    request_animation_frame(|| {
+        if let Ok(Some(scroller)) = document().query_selector(".editor-scroll") {
+            scroller.set_scroll_top(scroller.scroll_height());
+        }
+    });
+}

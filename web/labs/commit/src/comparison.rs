@@ -1,0 +1,100 @@
+//! The metrics and summary used to compare commit protocols.
+
+use shardlab_layout::beside::{ComparedMetric, find_cells};
+use shardlab_layout::yardstick::{ComparisonSpec, REQUEST_COMPARISON, SummaryInput};
+
+pub(super) const TRANSFERS: ComparisonSpec = ComparisonSpec {
+    primary: &[
+        ("throughput", "commits"),
+        ("p50", "p50"),
+        ("p99", "p99"),
+        ("transfer-messages", "messages"),
+        ("transfer-writes", "writes"),
+        ("lock-time", "locked"),
+        ("wrong-time", "time with a wrong total"),
+    ],
+    summarize,
+    ..REQUEST_COMPARISON
+};
+
+/// Omits the latency ranking if the scenario is about something else, such as overselling.
+fn summarize(input: &SummaryInput<'_>) -> Option<String> {
+    let compares_protocols = input.expected.iter().any(|name| name == "wrong-time");
+    let has_other_finding =
+        input.names.len() > 1 && (input.has_expectation_summary || input.has_expected_violation);
+    (compares_protocols || !has_other_finding)
+        .then(|| summarize_transfers(input.primary, input.names))
+}
+
+/// Names the fastest protocol that kept the total consistent, and any faster one that did not.
+fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
+    let cell = |name: &str, index: usize| find_cells(metrics, name).get(index);
+    let value = |name: &str, index: usize| cell(name, index).map_or(0, |cell| cell.value);
+    let shown =
+        |name: &str, index: usize| cell(name, index).map_or("0", |cell| cell.formatted.as_str());
+    let is_consistent = |index: &usize| value("wrong-time", *index) == 0;
+    let measured = || (0..names.len()).filter(|index| value("p99", *index) > 0);
+    let fastest = measured().min_by_key(|index| value("p99", *index));
+    let fastest_consistent =
+        measured().filter(is_consistent).min_by_key(|index| value("p99", *index));
+    let mut sentences = Vec::new();
+    if let Some(index) = fastest_consistent {
+        let among = if measured().all(|index| is_consistent(&index)) {
+            ""
+        } else {
+            " whose accounts always add up"
+        };
+        sentences.push(format!(
+            "The fastest{among} is {}: 99 % of the transfers within {}, at {} messages and {} writes each.",
+            names[index],
+            shown("p99", index),
+            shown("transfer-messages", index),
+            shown("transfer-writes", index),
+        ));
+    }
+    if let Some(index) = fastest.filter(|index| !is_consistent(index)) {
+        let why = if value("lock-time", index) == 0 { ", as it holds no locks" } else { "" };
+        sentences.push(format!(
+            "Faster is {} with {}{why}; but for {} the accounts did not add up.",
+            names[index],
+            shown("p99", index),
+            shown("wrong-time", index),
+        ));
+    }
+    sentences.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_layout::beside::MetricCell;
+
+    #[test]
+    fn summary_names_fastest_consistent_protocol() {
+        let metric = |name: &str, cells: [(&str, i64); 2]| {
+            let cell = |(shown, value): (&str, i64)| MetricCell {
+                formatted: shown.into(),
+                value,
+                ..MetricCell::default()
+            };
+            ComparedMetric {
+                name: name.into(),
+                header: "",
+                description: "",
+                cells: cells.map(cell).into(),
+            }
+        };
+        let metrics = [
+            metric("p99", [("20 ms", 20), ("9 ms", 9)]),
+            metric("transfer-messages", [("8", 8), ("4", 4)]),
+            metric("transfer-writes", [("5", 5), ("3", 3)]),
+            metric("wrong-time", [("0 ms", 0), ("2 s", 2)]),
+        ];
+        let names = ["two-phase", "saga"].map(String::from);
+        assert_eq!(
+            summarize_transfers(&metrics, &names),
+            "The fastest whose accounts always add up is two-phase: 99 % of the transfers within 20 ms, at 8 messages \
+             and 5 writes each. Faster is saga with 9 ms, as it holds no locks; but for 2 s the accounts did not add up."
+        );
+    }
+}

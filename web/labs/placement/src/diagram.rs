@@ -1,0 +1,448 @@
+//! Placement diagrams: hash ring, slot map, range bars and node bars.
+
+use leptos::either::{Either, EitherOf4};
+use leptos::prelude::*;
+use shardlab_layout::place::RingGeometry;
+use shardlab_ui::cluster::pointer_position;
+use web_sys::{PointerEvent, WheelEvent};
+
+use super::geometry::{DiagramKind, Geometry, hue, index_of};
+use super::{StageState, svg_label};
+use shardlab_lab_placement::view_model::{self, AnalysisView};
+use shardlab_layout::chord::Chord;
+use shardlab_layout::point::{Point, Rect, format_px, ring_angle};
+use shardlab_layout::{ring, survey as sheet, unit};
+use shardlab_ui::player::fact::NodeId;
+
+/// Above this count, keys are drawn as a density plot.
+const MAX_KEY_DOTS: usize = 500;
+const MAX_FLOW_LABELS: usize = 5;
+
+/// Draws a placement's diagram without its nodes.
+pub(super) fn draw(
+    desk: StageState,
+    cluster: usize,
+    placement: &AnalysisView,
+    plan: &Geometry,
+) -> impl IntoView + use<> {
+    match &plan.diagram {
+        DiagramKind::Ring(place) => {
+            EitherOf4::A(ring_diagram(desk, cluster, placement, place, plan))
+        }
+        DiagramKind::Map(frame, columns, step) => {
+            EitherOf4::B(slot_map(desk, placement, *frame, *columns, *step, plan))
+        }
+        DiagramKind::Ranges(bars) => EitherOf4::C(ranges(desk, placement, bars, plan)),
+        DiagramKind::Bars => EitherOf4::D(drop_target(plan.frame)),
+    }
+}
+
+fn drop_target(frame: Rect) -> impl IntoView {
+    view! {
+        <rect class="survey-ground" data-role="survey-ground" x=format_px(frame.x + 8.0) y=format_px(frame.y + 4.0)
+            width=format_px((frame.width - 16.0).max(0.0)) height=format_px((frame.height - 8.0).max(0.0))></rect>
+    }
+}
+
+fn node_path(class: &'static str, node: NodeId, path: String, title: String) -> impl IntoView {
+    view! {
+        <path class=class d=path style=("--hue", hue(node))><title>{title}</title></path>
+    }
+}
+
+fn ring_diagram(
+    desk: StageState,
+    cluster: usize,
+    placement: &AnalysisView,
+    place: &RingGeometry,
+    plan: &Geometry,
+) -> impl IntoView + use<> {
+    let (center, radius) = plan.ring;
+    let band = place.band;
+    let points: Vec<(u64, usize)> = placement
+        .points
+        .iter()
+        .filter_map(|(position, node)| Some((*position, index_of(placement, *node)?)))
+        .collect();
+    // One path per node, or per hue if there are many nodes.
+    let crowded = plan.marks.is_empty() || desk.is_crowded(placement);
+    let slices = ring::token_slices(&points);
+    let owners = if crowded { 8 } else { placement.nodes.len() };
+    let mut arcs = vec![String::new(); owners];
+    let mut start = slices.first().map_or(0.0, |slice| slice.start);
+    for slice in &slices {
+        // With many nodes, slices that share a pixel are merged into the last one.
+        if crowded && (0.0..1.0).contains(&((slice.end - start) * radius)) {
+            continue;
+        }
+        let start = std::mem::replace(&mut start, slice.end);
+        ring::push_sector(
+            &mut arcs[slice.owner % owners],
+            center,
+            radius - band / 2.0,
+            radius + band / 2.0,
+            if crowded { start.min(slice.start) } else { slice.start },
+            slice.end,
+        );
+    }
+    let dense = slices.len() > 300 && plan.zoom < 4.0;
+    let show_density = placement.keys as usize > MAX_KEY_DOTS;
+    let max = if show_density { (MAX_KEY_DOTS as f64 * plan.zoom) as usize } else { MAX_KEY_DOTS };
+    let inside = radius - band / 2.0;
+    let dots = if !desk.small && (!show_density || plan.zoom > 1.0) {
+        desk.player.read(|session| view_model::sample_keys(session, cluster, max.min(200_000)))
+    } else {
+        Vec::new()
+    };
+    // One path per hue for unmoved keys, then one per hue for moved keys.
+    let mut marks = vec![String::new(); 2 * ring::HUES];
+    for dot in &dots {
+        let at = plan.ring_point(dot.position, band / 2.0 + 9.0);
+        if plan.contains(at) {
+            let moved = if dot.node == dot.previous_node { 0 } else { ring::HUES };
+            marks[moved + dot.node.0 as usize % ring::HUES] +=
+                &format!("M{} {}h0", format_px(at.x), format_px(at.y));
+        }
+    }
+    let weights: Vec<f64> = placement.density.iter().map(|count| f64::from(*count)).collect();
+    let fullest = weights.iter().copied().fold(0.0, f64::max);
+    let positions: Vec<u64> = placement.points.iter().map(|point| point.0).collect();
+    let clip = format!("lens-{cluster}");
+    let clipped = format!("url(#{clip})");
+    let frame = plan.frame;
+    let zoomed = plan.zoom > 1.0;
+    let (top, bottom) = if plan.has_labels { (42.0, 70.0) } else { (0.0, 0.0) };
+    view! {
+        {zoomed.then(|| view! {
+            <clipPath id=clip><rect x=format_px(frame.x + 4.0) y=format_px(frame.y + top) width=format_px(frame.width - 8.0) height=format_px((frame.height - top - bottom).max(1.0))></rect></clipPath>
+        })}
+        <g clip-path=zoomed.then_some(clipped)
+            on:pointermove=move |event: PointerEvent| if !desk.small {
+                track_pinch(desk, center, &event, true);
+                super::key::select_nearest(desk, cluster, center, &event);
+            }
+            on:pointerdown=move |event: PointerEvent| track_pinch(desk, center, &event, true)
+            on:pointerup=move |event: PointerEvent| track_pinch(desk, center, &event, false)
+            on:pointercancel=move |event: PointerEvent| track_pinch(desk, center, &event, false)
+            on:pointerleave=move |event: PointerEvent| track_pinch(desk, center, &event, false)
+            on:wheel=move |event: WheelEvent| if !desk.small { zoom_on_wheel(desk, center, &event) }
+        >
+            // A zoomed ring fills its frame, so a pinch may start anywhere in it.
+            {zoomed.then(|| drop_target(frame))}
+            <circle class="survey-ground" data-role="survey-ground" cx=format_px(center.x) cy=format_px(center.y)
+                r=format_px(radius + band + place.node_radius)></circle>
+            // A backdrop for arcs that are too thin to see.
+            {(slices.len() > 4_000).then(|| view! {
+                <circle class="survey-thin" cx=format_px(center.x) cy=format_px(center.y) r=format_px(radius) stroke-width=format_px(band)></circle>
+            })}
+            {arcs
+                .into_iter()
+                .enumerate()
+                .map(|(owner, path)| {
+                    let node = placement.nodes.get(owner).filter(|_| !crowded);
+                    let title = node.map(|node| format!("{}: {} of the circle", node.name, unit::percent(f64::from(node.share) / 1e6)));
+                    node_path(
+                        if dense { "arc dense" } else { "arc" },
+                        node.map_or(NodeId(owner as u32), |node| node.node),
+                        path,
+                        title.unwrap_or_default(),
+                    )
+                })
+                .collect_view()}
+            {(positions.len() <= 400 || plan.zoom > 3.0).then(|| view! {
+                <path class="arc-ticks" d=ring::ticks_path(&positions, center, inside - 2.0, radius + band / 2.0 + 2.0)></path>
+            })}
+            {(show_density && !zoomed).then(|| view! {
+                <path class="survey-density" d=ring::density_path(&weights, center, inside - 2.0, radius * 0.22, fullest)></path>
+            })}
+            {marks
+                .into_iter()
+                .enumerate()
+                .filter(|(_, path)| !path.is_empty())
+                .map(|(place, path)| {
+                    let class = match (place >= ring::HUES, radius < 80.0) {
+                        (true, false) => "survey-dots moved",
+                        (false, false) => "survey-dots",
+                        (true, true) => "survey-dots moved fine",
+                        (false, true) => "survey-dots fine",
+                    };
+                    node_path(class, NodeId(place as u32), path, String::new())
+                })
+                .collect_view()}
+            {zoomed.then(|| token_labels(placement, plan, radius + band / 2.0 + 14.0))}
+        </g>
+        {(!zoomed).then(|| key_flows(placement, plan, place.center))}
+    }
+}
+
+fn zoom_on_wheel(desk: StageState, center: Point, event: &WheelEvent) {
+    if let Some(at) = pointer_position(event) {
+        event.prevent_default();
+        let angle = sheet::turn_fraction(at, center) * std::f64::consts::TAU;
+        let factor = if event.delta_y() < 0.0 { 1.25 } else { 0.8 };
+        desk.lens.update(|lens| *lens = lens.zoom_by(factor, angle));
+    }
+}
+
+fn track_pinch(desk: StageState, center: Point, event: &PointerEvent, down: bool) {
+    let Some(at) = pointer_position(event).filter(|_| event.pointer_type() == "touch") else {
+        return;
+    };
+    let distance = |touches: &[(i32, f64, f64)]| match touches {
+        [one, other] => Some(Point::new(one.1, one.2).distance(Point::new(other.1, other.2))),
+        _ => None,
+    };
+    let mut touches = desk.touches.get_untracked();
+    let before = distance(&touches);
+    let id = event.pointer_id();
+    match touches.iter().position(|touch| touch.0 == id) {
+        Some(place) if down => touches[place] = (id, at.x, at.y),
+        Some(place) => drop(touches.remove(place)),
+        None if down && touches.len() < 2 => touches.push((id, at.x, at.y)),
+        None => {}
+    }
+    if let (Some(before), Some(now), [one, other]) = (before, distance(&touches), &touches[..]) {
+        let middle = Point::new((one.1 + other.1) / 2.0, (one.2 + other.2) / 2.0);
+        let angle = sheet::turn_fraction(middle, center) * std::f64::consts::TAU;
+        desk.lens.update(|lens| *lens = lens.zoom_by(now / before.max(1.0), angle));
+    }
+    desk.touches.set(touches);
+}
+
+/// Labels the visible tokens with their node, unless there are too many.
+fn token_labels(placement: &AnalysisView, plan: &Geometry, radius: f64) -> impl IntoView + use<> {
+    let visible: Vec<_> = placement
+        .points
+        .iter()
+        .map(|(position, node)| (plan.ring.0.polar(ring_angle(*position), radius), *node))
+        .filter(|(at, _)| plan.contains(*at))
+        .take(61)
+        .collect();
+    if visible.len() > 60 {
+        return Vec::new();
+    }
+    visible
+        .into_iter()
+        .filter_map(|(at, node)| {
+            let load = placement.nodes.get(index_of(placement, node)?)?;
+            Some(svg_label("inner-name", at.x, at.y + 4.0, load.name.clone()))
+        })
+        .collect()
+}
+
+/// Draws the keys moved by the last change as chords between nodes.
+fn key_flows(placement: &AnalysisView, plan: &Geometry, center: Point) -> impl IntoView + use<> {
+    let max = placement.moves.iter().map(|pair| pair.2).max().unwrap_or(0).max(1);
+    let spot = |name: &str| {
+        let index = placement.nodes.iter().position(|node| node.name == name)?;
+        plan.marks.get(index).map(|frame| frame.center())
+    };
+    let mut pairs: Vec<_> = placement.moves.iter().collect();
+    pairs.sort_by_key(|pair| std::cmp::Reverse(pair.2));
+    pairs.truncate(60);
+    let crowded = pairs.len() > MAX_FLOW_LABELS * 3;
+    pairs
+        .into_iter()
+        .enumerate()
+        .filter_map(|(place, (from, to, count))| {
+            // A removed node is placed at the center.
+            let (a, b) = (spot(from).unwrap_or(center), spot(to).unwrap_or(center));
+            if a == b {
+                return None;
+            }
+            let chord = Chord::between(a, 12.0, b, 14.0, 3.0);
+            let width = 1.0 + 7.0 * f64::from(*count) / f64::from(max);
+            let middle = chord.at(0.5);
+            // A label must not overlap a node.
+            let is_free = || plan.marks.iter().all(|it| it.center().distance(middle) > 28.0);
+            let title = format!("{} keys from {from} to {to}", unit::with_commas(u64::from(*count)));
+            Some(view! {
+                <g class="survey-stream" data-role="survey-stream" data-count=*count>
+                    <path class="stream-bed" d=chord.curved_path(center, 0.16) stroke-width=format_px(width)><title>{title}</title></path>
+                    {(plan.has_labels && !crowded && place < MAX_FLOW_LABELS && plan.ring.1 > 90.0 && is_free())
+                        .then(|| svg_label("survey-count", middle.x, middle.y + 4.0, unit::count(f64::from(*count))))}
+                </g>
+            })
+        })
+        .collect_view()
+}
+
+fn slot_map(
+    desk: StageState,
+    placement: &AnalysisView,
+    frame: Rect,
+    columns: usize,
+    step: usize,
+    plan: &Geometry,
+) -> impl IntoView + use<> {
+    let owners: Vec<usize> = placement
+        .slot_owners
+        .iter()
+        .step_by(step.max(1))
+        .map(|node| index_of(placement, *node).unwrap_or(usize::MAX))
+        .collect();
+    let caption = if step > 1 {
+        format!(
+            "every {step}th of {} pieces, row by row",
+            unit::with_commas(placement.slot_owners.len() as u64)
+        )
+    } else {
+        format!("{} pieces, row by row", unit::with_commas(placement.slot_owners.len() as u64))
+    };
+    let names = plan.has_labels.then(|| run_labels(placement, &owners, columns, frame));
+    view! {
+        {drop_target(plan.frame)}
+        {if desk.is_crowded(placement) {
+            let known = |owner: &usize| if *owner < placement.nodes.len() { owner % ring::HUES } else { *owner };
+            let hues: Vec<usize> = owners.iter().map(known).collect();
+            Either::Left(paths_by_hue("survey-cells", &|hue| sheet::cells_path(&hues, hue, columns, frame)))
+        } else {
+            let all = placement.nodes.iter().enumerate();
+            Either::Right(all.map(|(owner, node)| node_path("survey-cells", node.node, sheet::cells_path(&owners, owner, columns, frame), node.name.clone()))
+                .collect_view())
+        }}
+        {names}
+        {plan.has_labels.then(|| svg_label("survey-note", frame.center().x, frame.y + frame.height + 13.0, super::truncate_to_width(caption, frame.width)))}
+    }
+}
+
+/// Labels each sufficiently large run of slots that have the same owner.
+fn run_labels(
+    placement: &AnalysisView,
+    owners: &[usize],
+    columns: usize,
+    frame: Rect,
+) -> impl IntoView + use<> {
+    let columns = columns.max(1);
+    let width = frame.width / columns as f64;
+    let height = frame.height / owners.len().div_ceil(columns).max(1) as f64;
+    let mut names = Vec::new();
+    let mut at = 0;
+    while at < owners.len() {
+        let run = owners[at..].iter().take_while(|one| **one == owners[at]).count();
+        let middle = at + run / 2;
+        let (row, column) = (middle / columns, middle % columns);
+        // Only the part of the run in its middle row can hold the label.
+        let visible = (at + run).min((row + 1) * columns) - at.max(row * columns);
+        let high = height * (run as f64 / columns as f64).max(1.0);
+        if high >= 12.0
+            && visible as f64 * width > 26.0
+            && let Some(node) = placement.nodes.get(owners[at])
+        {
+            let x = frame.x + (column as f64 + 0.5) * width;
+            let y = frame.y + (row as f64 + 0.5) * height + 4.0;
+            names.push(svg_label("survey-label", x, y, node.name.clone()));
+        }
+        at += run;
+    }
+    names
+}
+
+fn ranges(
+    desk: StageState,
+    placement: &AnalysisView,
+    bars: &[Rect],
+    plan: &Geometry,
+) -> impl IntoView + use<> {
+    if desk.is_crowded(placement) {
+        let owner =
+            |at: usize| placement.ranges.get(at).map(|range| range.node.0 as usize % ring::HUES);
+        let cells =
+            paths_by_hue("survey-cells", &|hue| rects_path(bars, |at| owner(at) == Some(hue)));
+        return Either::Left((drop_target(plan.frame), cells));
+    }
+    let one = |range: &view_model::KeyRangeView, bar: &Rect| {
+        let owner = index_of(placement, range.node).and_then(|index| placement.nodes.get(index));
+        let name = owner.map_or("", |node| &node.name);
+        let (x, wide) = (bar.center().x, plan.has_labels && bar.width > 26.0);
+        let start = if range.start.is_empty() { "–" } else { &range.start };
+        let title =
+            format!("from {start}: {} keys on {name}", unit::with_commas(u64::from(range.keys)));
+        let mut path = String::new();
+        let _ = std::fmt::Write::write_fmt(
+            &mut path,
+            format_args!(
+                "M{} {}h{}v{}h-{}z",
+                format_px(bar.x),
+                format_px(bar.y),
+                format_px(bar.width),
+                format_px(bar.height),
+                format_px(bar.width)
+            ),
+        );
+        let (count, room) = (start.chars().count(), (bar.width / 6.6) as usize);
+        let tail: String =
+            start.chars().skip(count.saturating_sub(room.saturating_sub(1))).collect();
+        let short_start = if count > room { format!("…{tail}") } else { start.to_owned() };
+        let foot = bar.y + bar.height + 12.0;
+        view! {
+            <g data-role="range" data-start=range.start.clone()>
+                {node_path("survey-cells", range.node, path, title)}
+                {wide.then(|| svg_label("survey-note", x, foot, short_start))}
+                {wide.then(|| svg_label("survey-note strong", x, bar.y - 4.0, unit::count(f64::from(range.keys))))}
+                {(wide && bar.height > 18.0).then(|| svg_label("survey-label", x, bar.y + bar.height - 5.0, name.to_owned()))}
+            </g>
+        }
+    };
+    let ranges = placement.ranges.iter().zip(bars).map(|(range, bar)| one(range, bar));
+    Either::Right((drop_target(plan.frame), ranges.collect_view()))
+}
+
+/// A disk on a ring, otherwise a bar.
+pub(super) fn node_shape(
+    placement: &AnalysisView,
+    plan: &Geometry,
+    index: usize,
+    frame: Rect,
+) -> impl IntoView + use<> {
+    let load = &placement.nodes[index];
+    let keys = unit::count(f64::from(load.keys));
+    let at = frame.center();
+    if let DiagramKind::Ring(place) = &plan.diagram {
+        let spot = &place.nodes[index];
+        let name = place.name_font_size(&load.name).map(|size| view! {
+            <text class="node-name" text-anchor="middle" x=format_px(at.x) y=format_px(at.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{load.name.clone()}</text>
+        });
+        let share = unit::percent(f64::from(load.share) / 1e6);
+        let show_metrics = plan.has_labels && place.show_labels;
+        return Either::Left(view! {
+            <circle class="node-halo" cx=format_px(at.x) cy=format_px(at.y) r=format_px(place.node_radius + 6.0)></circle>
+            <circle class="node-disk" cx=format_px(at.x) cy=format_px(at.y) r=format_px(place.node_radius)></circle>
+            {name}
+            {show_metrics.then(|| view! {
+                <text class="node-figure" text-anchor=spot.anchor x=format_px(spot.label.x) y=format_px(spot.label.y)>
+                    <tspan>{format!("{keys} keys")}</tspan>
+                    <tspan class="node-doing" x=format_px(spot.label.x) dy="1.25em">{share}</tspan>
+                </text>
+            })}
+        });
+    }
+    let wide = plan.has_labels && frame.width > 15.0;
+    let named = wide && frame.width * 1.2 > 7.4 * load.name.chars().count() as f64;
+    Either::Right(view! {
+        <rect class="node-halo" x=format_px(frame.x - 3.0) y=format_px(frame.y - 3.0) width=format_px(frame.width + 6.0) height=format_px(frame.height + 6.0) rx="3"></rect>
+        <rect class="survey-bar" x=format_px(frame.x) y=format_px(frame.y) width=format_px(frame.width) height=format_px(frame.height)></rect>
+        {named.then(|| svg_label("node-name survey-name", at.x, plan.baseline + 13.0, load.name.clone()))}
+        {(wide && frame.width > 30.0).then(|| svg_label("survey-note strong", at.x, frame.y - 4.0, keys))}
+    })
+}
+
+pub(super) fn rects_path(frames: &[Rect], wanted: impl Fn(usize) -> bool) -> String {
+    let mut path = String::new();
+    for (_, bar) in frames.iter().enumerate().filter(|(at, _)| wanted(*at)) {
+        let (x, y, width, height) =
+            (format_px(bar.x), format_px(bar.y), format_px(bar.width), format_px(bar.height));
+        path += &format!("M{x} {y}h{width}v{height}h-{width}z");
+    }
+    path
+}
+
+pub(super) fn paths_by_hue(
+    class: &'static str,
+    path: &dyn Fn(usize) -> String,
+) -> impl IntoView + use<> {
+    let one = |hue: usize| {
+        view! { <path class=class d=path(hue) style=("--hue", format!("var(--node-{})", hue + 1))></path> }
+    };
+    (0..ring::HUES).map(one).collect_view()
+}

@@ -1,0 +1,98 @@
+//! The inspector for a placement node: its keys, recent movement and actions.
+
+use leptos::prelude::*;
+use web_sys::Event;
+
+use super::full_name;
+use super::placements;
+use shardlab_lab_placement::view_model::NodeLoadView;
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::views::action::{Actions, action};
+use shardlab_ui::views::row::Rows;
+
+/// Returns (placement name, node, keys gained, keys lost).
+fn find_node(player: Player, full: &str) -> Option<(String, NodeLoadView, u64, u64)> {
+    placements(player).with(|all| {
+        all.iter().find_map(|(_, placement)| {
+            let node =
+                placement.nodes.iter().find(|node| full_name(placement, &node.name) == full)?;
+            let sum = |at: fn(&(String, String, u32)) -> &String| {
+                let pairs = placement.moves.iter().filter(|pair| *at(pair) == node.name);
+                pairs.map(|pair| u64::from(pair.2)).sum()
+            };
+            Some((placement.name.clone(), node.clone(), sum(|pair| &pair.1), sum(|pair| &pair.0)))
+        })
+    })
+}
+
+/// Whether the name belongs to a placement, even if the node is currently absent.
+#[must_use]
+pub fn is_placement_node(player: Player, full: &str) -> bool {
+    let cluster = full.split_once('.').map_or("", |(cluster, _)| cluster);
+    placements(player)
+        .with_untracked(|all| all.iter().any(|(_, placement)| placement.name == cluster))
+}
+
+#[component]
+pub fn PlacementNodePanel(
+    player: Player,
+    /// The qualified node name.
+    name: String,
+) -> impl IntoView {
+    let (wanted, heading) = (name.clone(), name.clone());
+    let details = Memo::new(move |_| find_node(player, &wanted));
+    let several = Memo::new(move |_| placements(player).with(|all| all.len() > 1));
+    let rows = Memo::new(move |_| {
+        let Some((_, node, gained, lost)) = details.get() else { return Vec::new() };
+        let mut rows = vec![
+            ("Keys".to_owned(), unit::with_commas(u64::from(node.keys))),
+            ("Share of all places".to_owned(), unit::percent(f64::from(node.share) / 1e6)),
+            ("Weight".to_owned(), unit::significant(f64::from(node.weight) / 100.0)),
+        ];
+        if gained + lost > 0 {
+            rows.push((
+                "The last change brought".to_owned(),
+                format!("{} keys", unit::with_commas(gained)),
+            ));
+            rows.push((
+                "The last change took".to_owned(),
+                format!("{} keys", unit::with_commas(lost)),
+            ));
+        }
+        rows
+    });
+    let actions = Memo::new(move |_| {
+        let Some((cluster, node, ..)) = details.get() else { return Vec::new() };
+        let mut list = vec![action("Remove", "leave", format!("leave {}", node.name))];
+        if several.get() && !cluster.is_empty() {
+            let text = format!("Remove from {cluster} only");
+            list.push(action(&text, "leave", format!("leave {cluster}.{}", node.name)));
+        }
+        list
+    });
+    let weight = move || {
+        unit::significant(details.get().map_or(1.0, |(_, node, ..)| f64::from(node.weight) / 100.0))
+    };
+    let set_weight = move |event: Event| {
+        if let Some((_, node, ..)) = details.get_untracked() {
+            player.inject(&format!("weight {} {}", node.name, event_target_value(&event)));
+        }
+    };
+    view! {
+        <article class="panel-part" data-role="holding-panel" data-node=name>
+            <header class="panel-part-head">
+                <h3>{heading}</h3>
+                <span class="state rest">{move || if details.with(Option::is_some) { "placement analysis" } else { "not here at this moment" }}</span>
+            </header>
+            <Actions player=player actions=actions />
+            <Show when=move || details.with(Option::is_some)>
+                <label class="bench-points">
+                    "Weight"
+                    <input type="range" data-role="weight" min="0.25" max="4" step="0.25" prop:value=weight on:change=set_weight />
+                </label>
+            </Show>
+            <Rows rows=rows />
+        </article>
+    }
+}

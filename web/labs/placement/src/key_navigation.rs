@@ -1,0 +1,147 @@
+//! Keyboard navigation through a placement's keys. Each key is highlighted and announced with its
+//! position, owner and replicas.
+
+use leptos::prelude::*;
+use web_sys::{FocusEvent, KeyboardEvent};
+
+use super::geometry::DiagramKind;
+use super::key::locate;
+use super::{PlacementLayout, select};
+use shardlab_lab_placement::view_model::{self, AnalysisView, SampledKey};
+use shardlab_layout::point::format_px;
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::player::fact::Session;
+
+const MAX_SAMPLED_KEYS: usize = 300;
+
+/// Sampled keys in walking order: by key for range partitioning, otherwise by hash position.
+fn ordered_keys(session: &Session, cluster: usize, placement: &AnalysisView) -> Vec<SampledKey> {
+    let mut keys = view_model::sample_keys(session, cluster, MAX_SAMPLED_KEYS);
+    if placement.ranges.is_empty() {
+        keys.sort_by_key(|dot| dot.position);
+    } else {
+        keys.sort_by(|a, b| a.key.cmp(&b.key));
+    }
+    keys
+}
+
+/// Arrows move to the adjacent key; Page Up and Page Down to the nearest key on another node.
+fn next_index(keys: &[SampledKey], from: Option<usize>, pressed: &str) -> Option<usize> {
+    let last = keys.len().checked_sub(1)?;
+    let known =
+        ["ArrowRight", "ArrowUp", "ArrowLeft", "ArrowDown", "PageUp", "PageDown", "Home", "End"];
+    if !known.contains(&pressed) {
+        return None;
+    }
+    let Some(from) = from else { return Some(0) };
+    let other = |at: &usize| keys[*at].node != keys[from].node;
+    Some(match pressed {
+        "ArrowRight" | "ArrowUp" => (from + 1) % keys.len(),
+        "ArrowLeft" | "ArrowDown" => from.checked_sub(1).unwrap_or(last),
+        "PageUp" => (from + 1..keys.len()).chain(0..from).find(other).unwrap_or(from),
+        "PageDown" => (0..from).rev().chain((from..keys.len()).rev()).find(other).unwrap_or(from),
+        "End" => last,
+        _ => 0,
+    })
+}
+
+#[component]
+pub fn KeyNavigator(
+    player: Player,
+    cluster: usize,
+    layout: Memo<Option<PlacementLayout>>,
+) -> impl IntoView {
+    let keys = player.watch_text(move |session| {
+        layout
+            .read()
+            .as_ref()
+            .map_or_else(Vec::new, |layout| ordered_keys(session, cluster, &layout.placement))
+    });
+    let position = Memo::new(move |_| {
+        player.lookup_key.with(|key| keys.read().iter().position(|dot| dot.key == *key))
+    });
+    let description = select(layout, move |_, plan| {
+        let key = player.lookup_key.get();
+        let Some(location) = locate(player, cluster, &key) else { return "no key yet".to_owned() };
+        let is_ring = matches!(plan.diagram, DiagramKind::Ring(_));
+        let fraction = location.position as f64 / 18_446_744_073_709_551_616.0;
+        let place =
+            if is_ring { format!(", {} round", unit::percent(fraction)) } else { String::new() };
+        let copies = if location.replicas.is_empty() {
+            String::new()
+        } else {
+            format!(", copies on {}", location.replicas.join(" and "))
+        };
+        format!("{key}{place}, on {}{copies}", location.owner)
+    });
+    let navigate = move |pressed: &str| {
+        let from = position.get_untracked();
+        let next =
+            keys.with_untracked(|keys| Some(keys[next_index(keys, from, pressed)?].key.clone()));
+        let Some(key) = next else { return false };
+        player.lookup_key.set(key);
+        true
+    };
+    let label = select(layout, |placement, _| {
+        let name = if placement.name.is_empty() { placement.strategy } else { &placement.name };
+        format!("Keys of {name}: arrows go from key to key, Page Up and Page Down to another node")
+    });
+    let frame = select(layout, |_, plan| plan.frame);
+    view! {
+        <rect
+            class="survey-walk"
+            data-role="survey-walk"
+            role="slider"
+            tabindex="0"
+            aria-label=label
+            aria-valuemin="1"
+            aria-valuemax=move || keys.with(Vec::len)
+            aria-valuenow=move || position.get().map_or(1, |at| at + 1).to_string()
+            aria-valuetext=description
+            x=move || format_px(frame.get().x + 6.0)
+            y=move || format_px(frame.get().y + 3.0)
+            width=move || format_px((frame.get().width - 12.0).max(0.0))
+            height=move || format_px((frame.get().height - 6.0).max(0.0))
+            rx="6"
+            on:focus=move |_: FocusEvent| if player.lookup_key.with_untracked(String::is_empty) {
+                navigate("Home");
+            }
+            on:keydown=move |event: KeyboardEvent| {
+                let pressed = event.key();
+                if pressed == "Escape" {
+                    player.lookup_key.set(String::new());
+                } else if !navigate(&pressed) {
+                    return;
+                }
+                event.prevent_default();
+                event.stop_propagation();
+            }
+        ></rect>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_ui::player::fact::NodeId;
+
+    #[test]
+    fn navigates_by_key_and_by_node() {
+        let dot = |(at, node): (u64, u32)| SampledKey {
+            key: at.to_string(),
+            position: at,
+            node: NodeId(node),
+            previous_node: NodeId(node),
+        };
+        let keys: Vec<SampledKey> = [(1, 0), (2, 0), (3, 1), (4, 2)].into_iter().map(dot).collect();
+        let to = |from, pressed| next_index(&keys, Some(from), pressed);
+        assert_eq!((to(3, "ArrowRight"), to(0, "ArrowLeft")), (Some(0), Some(3)));
+        assert_eq!(
+            (to(0, "PageUp"), to(3, "PageUp"), to(2, "PageDown")),
+            (Some(2), Some(0), Some(1))
+        );
+        assert_eq!((to(1, "Home"), to(1, "End"), to(1, "a")), (Some(0), Some(3), None));
+        assert_eq!((next_index(&keys, None, "End"), next_index(&[], None, "End")), (Some(0), None));
+    }
+}

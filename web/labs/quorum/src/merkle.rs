@@ -1,0 +1,59 @@
+//! Merkle tree differences: one row of leaves per pair of diverged nodes.
+
+use std::fmt::Write as _;
+
+use leptos::either::EitherOf3;
+use leptos::prelude::*;
+
+use shardlab_lab_quorum::view_model::{self, MERKLE_LEAVES, MerkleDiffView};
+use shardlab_ui::player::Player;
+
+const MAX_PAIRS: usize = 12;
+/// Width and height.
+const LEAF_SIZE: (u32, u32) = (4, 12);
+
+#[component]
+pub fn MerkleDiffs(player: Player) -> impl IntoView {
+    let found = player.watch_text(move |session| {
+        player.throttled_revision.track();
+        view_model::tree_differences(session)
+    });
+    view! {
+        <h4>"Hash trees"</h4>
+        <div class="trees" data-role="trees">
+            {move || match found.get() {
+                None => EitherOf3::A(view! { <p class="quiet">"There are too many records to compare them for a picture."</p> }),
+                Some(pairs) if pairs.is_empty() => EitherOf3::B(view! { <p class="good">"All trees agree: every two homes hold the same."</p> }),
+                Some(pairs) => {
+                    let more = pairs.len().saturating_sub(MAX_PAIRS);
+                    let rows = pairs.into_iter().take(MAX_PAIRS).map(pair_row).collect_view();
+                    EitherOf3::C(view! {
+                        <p class="quiet">{format!("Each row is the keys that two nodes share, in {MERKLE_LEAVES} stretches; a dark one differs.")}</p>
+                        {rows}
+                        {(more > 0).then(|| view! { <p class="quiet">{format!("{more} more pairs differ.")}</p> })}
+                    })
+                }
+            }}
+        </div>
+    }
+}
+
+fn pair_row(diff: MerkleDiffView) -> impl IntoView {
+    let (width, height) = LEAF_SIZE;
+    let mut path = String::new();
+    for leaf in &diff.leaves {
+        let _ = write!(path, "M{} 0h{width}v{height}h-{width}z", leaf * width);
+    }
+    let (one, other, count) = (diff.node, diff.peer, diff.leaves.len());
+    let label = format!("{one} and {other} differ in {count} of {MERKLE_LEAVES} stretches");
+    view! {
+        <div class="tree-pair" data-role="tree-pair">
+            <span>{format!("{one} – {other}")}</span>
+            <svg viewBox=format!("0 0 {} {height}", MERKLE_LEAVES * width) role="img" aria-label=label preserveAspectRatio="none">
+                <rect class="tree-bed" width=MERKLE_LEAVES * width height=height></rect>
+                <path class="tree-differs" d=path></path>
+            </svg>
+            <span class="tree-count">{count.to_string()}</span>
+        </div>
+    }
+}

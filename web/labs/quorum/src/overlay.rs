@@ -1,0 +1,96 @@
+//! Ring overlay: the selected key's preference list and pending hinted handoffs.
+
+use leptos::prelude::*;
+
+use shardlab_lab_quorum::view_model::{self, HintView};
+use shardlab_layout::chord::Chord;
+use shardlab_layout::point::{Point, format_px, ring_angle};
+use shardlab_ui::cluster::layout::ClusterLayout;
+use shardlab_ui::player::Player;
+
+/// A line from the node that holds hints to their target replica.
+#[derive(Clone, Debug, PartialEq)]
+struct HintLine {
+    path: String,
+    at: Point,
+    count: u32,
+    tooltip: String,
+}
+
+/// A key's ring position, and a line to each replica as (path, label position, rank).
+#[derive(Clone, Debug, PartialEq)]
+struct PreferenceLines {
+    key: String,
+    dot: Point,
+    lines: Vec<(String, Point, usize)>,
+}
+
+#[component]
+pub fn RingOverlay(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl IntoView {
+    let pending = player.watch(move |session| {
+        let with_title = |hint: HintView| {
+            let (holder, target) = (session.name(hint.holder), session.name(hint.target));
+            let title = format!("{holder} keeps {} hints for {target}", hint.count);
+            (hint, title)
+        };
+        view_model::hints(session, cluster).into_iter().map(with_title).collect::<Vec<_>>()
+    });
+    let hints = Memo::new(move |_| {
+        plan.with(|plan| {
+            let line = |(hint, tooltip): (HintView, String)| {
+                let (from, to) = (plan.marks.get(&hint.holder.0)?, plan.marks.get(&hint.target.0)?);
+                let path = Chord::between(from.0, from.1, to.0, to.1, 0.0);
+                let path = path.curved_path(plan.geometry.center, -0.3);
+                let at = from.0.lerp(to.0, 0.3).lerp(plan.geometry.center, 0.15);
+                Some(HintLine { path, at, count: hint.count, tooltip })
+            };
+            pending.get().into_iter().filter_map(line).collect::<Vec<_>>()
+        })
+    });
+    let preference_list = player.watch_text(move |session| {
+        let key = player.lookup_key.get();
+        if key.is_empty() {
+            return None;
+        }
+        player.throttled_revision.track();
+        let found = view_model::copies(session, cluster, &key)?;
+        let replicas = found.copies.iter().filter(|copy| copy.preference_rank.is_some());
+        Some((key, found.position, replicas.map(|copy| copy.node.0).collect::<Vec<_>>()))
+    });
+    let replicas = Memo::new(move |_| {
+        let (key, position, replicas) = preference_list.get()?;
+        plan.with(|plan| {
+            let dot = plan.geometry.center.polar(ring_angle(position), plan.geometry.radius);
+            let line = |(at, node): (usize, u32)| {
+                let (spot, radius) = *plan.marks.get(&node)?;
+                let path = Chord::between(dot, 4.0, spot, radius, 0.0)
+                    .curved_path(plan.geometry.center, 0.2);
+                let label = dot.lerp(spot, 0.5).lerp(plan.geometry.center, 0.12);
+                Some((path, label, at))
+            };
+            let lines = (1..).zip(replicas).filter_map(line).collect();
+            Some(PreferenceLines { key, dot, lines })
+        })
+    });
+    view! {
+        <g class="quorum-lines">
+            {move || hints.get().into_iter().map(|line| view! {
+                <g class="hint" data-role="hint">
+                    <title>{line.tooltip}</title>
+                    <path class="hint-line" d=line.path></path>
+                    <text class="hint-count" x=format_px(line.at.x) y=format_px(line.at.y) text-anchor="middle">{line.count.to_string()}</text>
+                </g>
+            }).collect_view()}
+            {move || replicas.get().map(|replicas| view! {
+                <g class="homes" data-role="homes">
+                    {replicas.lines.iter().map(|(path, at, number)| view! {
+                        <path class="home-line" d=path.clone()></path>
+                        <text class="home-number" x=format_px(at.x) y=format_px(at.y) text-anchor="middle">{number.to_string()}</text>
+                    }).collect_view()}
+                    <circle class="home-key" cx=format_px(replicas.dot.x) cy=format_px(replicas.dot.y) r="4"></circle>
+                    <text class="home-number" x=format_px(replicas.dot.x) y=format_px(replicas.dot.y - 8.0) text-anchor="middle">{replicas.key.clone()}</text>
+                </g>
+            })}
+        </g>
+    }
+}

@@ -1,0 +1,196 @@
+//! The shape and labels of a replica on the stage.
+
+use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView};
+use shardlab_layout::unit;
+use shardlab_ui::player::fact::{NodeSnapshot, PowerState};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReplicaState {
+    Crashed,
+    Paused,
+    Leader,
+    /// Lost its disk and has not been readmitted.
+    DiskLost,
+    Learner,
+    NonMember,
+    Follower,
+    PreCandidate,
+    Candidate,
+}
+
+impl ReplicaState {
+    pub(super) fn of(node: &NodeSnapshot, replica: &ReplicaView) -> Self {
+        match (node.power, replica.membership, replica.role) {
+            (PowerState::Down, ..) | (.., None) => Self::Crashed,
+            (PowerState::Paused, ..) => Self::Paused,
+            (.., Some(RaftRole::Leader)) => Self::Leader,
+            _ if replica.awaits_readmission => Self::DiskLost,
+            (_, MembershipStatus::Learner, _) => Self::Learner,
+            (_, MembershipStatus::NonMember, _) => Self::NonMember,
+            (.., Some(RaftRole::Follower)) => Self::Follower,
+            (.., Some(RaftRole::PreCandidate)) => Self::PreCandidate,
+            (.., Some(RaftRole::Candidate)) => Self::Candidate,
+        }
+    }
+
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::Crashed => "crashed",
+            Self::Paused => "paused",
+            Self::Leader => "leader",
+            Self::DiskLost => "shut-out",
+            Self::Learner => "learner",
+            Self::NonMember => "outside",
+            Self::Follower => "follower",
+            Self::PreCandidate => "pre-candidate",
+            Self::Candidate => "candidate",
+        }
+    }
+
+    pub(super) fn css_class(self) -> &'static str {
+        match self {
+            Self::Crashed | Self::DiskLost => "fault",
+            Self::Paused | Self::Candidate | Self::PreCandidate => "waiting",
+            Self::Leader => "good",
+            Self::Learner => "moved",
+            Self::NonMember | Self::Follower => "rest",
+        }
+    }
+
+    pub(super) fn badge(self) -> &'static str {
+        match self {
+            Self::Crashed => "×",
+            Self::DiskLost => "∅",
+            Self::Paused => "‖",
+            Self::Candidate => "!",
+            Self::PreCandidate => "?",
+            Self::Leader | Self::Learner | Self::NonMember | Self::Follower => "",
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ReplicaAppearance {
+    pub name: String,
+    pub state: ReplicaState,
+    pub term: u32,
+    /// The vote in this term, unless the replica voted for itself.
+    pub vote: Option<u32>,
+    pub status: String,
+    pub faults: String,
+    /// Start and deadline, in microseconds.
+    pub election_timer: Option<(u64, u64)>,
+    /// Start and expiry, in microseconds.
+    pub lease: Option<(u64, u64)>,
+    /// In microseconds; positive if the clock is ahead.
+    pub clock_offset: i64,
+    /// No longer a member, though the replica may not know it.
+    pub removed: bool,
+}
+
+/// Membership is taken from the configuration of `authority`.
+#[must_use]
+pub fn appearance(
+    node: &NodeSnapshot,
+    replica: &ReplicaView,
+    authority: Option<&ReplicaView>,
+) -> ReplicaAppearance {
+    let state = ReplicaState::of(node, replica);
+    let removed = authority.is_some_and(|one| {
+        let mut members = one.voters.iter().chain(&one.outgoing_voters).chain(&one.learners);
+        !members.any(|member| *member == replica.id)
+    });
+    let election_timer = replica.election_timer.filter(|_| node.power == PowerState::Up);
+    let span = |pair: (shardlab_ui::player::fact::Time, shardlab_ui::player::fact::Time)| {
+        (pair.0.0, pair.1.0)
+    };
+    ReplicaAppearance {
+        name: replica.name.clone(),
+        state,
+        term: replica.term,
+        vote: replica.vote.filter(|to| *to != replica.id).map(|to| to.0),
+        status: status_text(state, replica)
+            + if removed && state != ReplicaState::NonMember { ", removed" } else { "" },
+        faults: node.fault_labels.join(", "),
+        removed,
+        election_timer: election_timer.map(span),
+        lease: replica.lease.filter(|_| state == ReplicaState::Leader).map(span),
+        clock_offset: node.clock_error,
+    }
+}
+
+fn status_text(state: ReplicaState, replica: &ReplicaView) -> String {
+    if let Some(bytes) = replica.snapshot_bytes_received {
+        return format!("snapshot: {} here", unit::bytes(bytes as f64));
+    }
+    match state {
+        ReplicaState::Candidate | ReplicaState::PreCandidate => {
+            let yes = replica.votes.iter().filter(|vote| vote.1).count();
+            format!("{yes} of {} votes", replica.voters.len())
+        }
+        ReplicaState::NonMember => "no member".to_owned(),
+        ReplicaState::DiskLost => "disk lost".to_owned(),
+        other => other.label().to_owned(),
+    }
+}
+
+/// An SVG path around the origin: a diamond for candidates, a square for learners, else a circle.
+#[must_use]
+pub fn outline(state: ReplicaState, radius: f64) -> String {
+    use shardlab_layout::point::format_px;
+    match state {
+        ReplicaState::Candidate | ReplicaState::PreCandidate => {
+            let r = format_px(radius * 1.22);
+            format!("M0 -{r}L{r} 0L0 {r}L-{r} 0Z")
+        }
+        ReplicaState::Learner => {
+            let r = format_px(radius * 0.9);
+            format!("M-{r} -{r}H{r}V{r}H-{r}Z")
+        }
+        _ => {
+            let r = format_px(radius);
+            format!("M-{r} 0A{r} {r} 0 1 1 {r} 0A{r} {r} 0 1 1 -{r} 0Z")
+        }
+    }
+}
+
+/// The SVG path that marks a leader.
+#[must_use]
+pub fn crown(radius: f64) -> String {
+    use shardlab_layout::point::format_px;
+    let (w, h) = (radius * 0.62, radius * 0.5);
+    let low = radius + 2.5;
+    let p = |x: f64, y: f64| format!("{} -{}", format_px(x), format_px(y));
+    format!(
+        "M{}L{}L{}L{}L{}L{}L{}Z",
+        p(-w, low),
+        p(-w, low + h),
+        p(-w * 0.45, low + h * 0.5),
+        p(0.0, low + h * 1.15),
+        p(w * 0.45, low + h * 0.5),
+        p(w, low + h),
+        p(w, low)
+    )
+}
+
+#[must_use]
+pub fn accessible_label(
+    appearance: &ReplicaAppearance,
+    replica: &ReplicaView,
+    name: impl Fn(u32) -> String,
+) -> String {
+    let vote = appearance.vote.map_or_else(String::new, |to| format!(", voted for {}", name(to)));
+    let mut status = match appearance.state {
+        ReplicaState::Candidate | ReplicaState::PreCandidate => {
+            format!("{}, {}", appearance.state.label(), appearance.status)
+        }
+        _ => appearance.status.clone(),
+    };
+    if !appearance.faults.is_empty() {
+        status += &format!(", {}", appearance.faults);
+    }
+    format!(
+        "{}, {status}, term {}{vote}, log to {}, committed to {}",
+        appearance.name, appearance.term, replica.last_index, replica.commit_index
+    )
+}

@@ -1,0 +1,38 @@
+//! Lines from clients to the replicas they send requests to.
+
+use leptos::prelude::*;
+
+use shardlab_lab_raft::view_model;
+use shardlab_layout::chord::Chord;
+use shardlab_ui::cluster::layout::ClusterLayout;
+use shardlab_ui::player::Player;
+
+/// Clients that share a mark also share their lines.
+#[component]
+pub fn ClientLinks(player: Player, plan: Memo<ClusterLayout>) -> impl IntoView {
+    let clients = player.watch(view_model::clients);
+    let lines = Memo::new(move |_| {
+        plan.with(|plan| {
+            let mut lines: Vec<(String, bool)> = clients.with(|clients| {
+                let drawn = clients.iter().filter_map(|client| {
+                    let (from, to) =
+                        (plan.marks.get(&client.id.0)?, plan.marks.get(&client.target?.0)?);
+                    let chord = Chord::between(from.0, from.1 + 3.0, to.0, to.1 + 10.0, 0.0);
+                    Some((chord.path(), client.pending_ops > 0))
+                });
+                drawn.collect()
+            });
+            lines.sort_unstable();
+            lines.dedup();
+            lines
+        })
+    });
+    view! {
+        <g class="asking" aria-hidden="true">
+            {move || {
+                let lines = lines.get().into_iter();
+                lines.map(|(path, open)| view! { <path class=if open { "asks open" } else { "asks" } d=path></path> }).collect_view()
+            }}
+        </g>
+    }
+}

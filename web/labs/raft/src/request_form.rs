@@ -1,0 +1,163 @@
+//! A form that adds one client operation to the scenario at the current time.
+
+use leptos::prelude::*;
+use web_sys::{Event, SubmitEvent};
+
+use shardlab_lab_raft::{self as raft, view_model};
+use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::views::event::EventList;
+
+const OPERATIONS: [&str; 6] = ["put", "get", "cas", "append", "delete", "scan"];
+
+const MAX_EVENTS: usize = 6;
+
+#[component]
+pub fn RequestForm(player: Player) -> impl IntoView {
+    let clients = player.watch(clients);
+    let picked = RwSignal::new(String::new());
+    // A client selected on the stage overrides the drop-down.
+    let client = Memo::new(move |_| {
+        let clients = clients.get();
+        let chosen = player.selection.with(|chosen| {
+            chosen.iter().find_map(|one| match one {
+                SelectedItem::Node(name) if clients.contains(name) => Some(name.clone()),
+                _ => None,
+            })
+        });
+        let picked = Some(picked.get()).filter(|name| clients.contains(name));
+        chosen.or(picked).or_else(|| clients.first().cloned()).unwrap_or_default()
+    });
+    let verb = RwSignal::new("put".to_owned());
+    let key = RwSignal::new("x".to_owned());
+    let value = RwSignal::new("1".to_owned());
+    let expected = RwSignal::new("null".to_owned());
+    let read_mode = RwSignal::new(String::new());
+    let submit = move |event: SubmitEvent| {
+        event.prevent_default();
+        // The browser rejects visible fields that cannot be quoted; hidden fields are unused.
+        let quote = |field: RwSignal<String>| {
+            shardlab_ui::player::fact::quote_if_needed(&field.get_untracked())
+        };
+        let [key, expected, value] = [key, expected, value].map(|it| quote(it).unwrap_or_default());
+        let operation = match verb.get_untracked().as_str() {
+            "cas" => format!("cas {key} {expected} {value}"),
+            verb @ ("put" | "append") => format!("{verb} {key} {value}"),
+            "scan" => format!("scan {key} 10"),
+            verb => format!("{verb} {key}"),
+        };
+        let by = Some(read_mode.get_untracked()).filter(|by| !by.is_empty());
+        let by = by.filter(|_| verb.with_untracked(|verb| verb == "get"));
+        let by = by.map_or_else(String::new, |by| format!(" by {by}"));
+        player.inject(&format!("{}: {operation}{by}", client.get_untracked()));
+    };
+    let state = player.watch_text(move |session| {
+        player.throttled_revision.track();
+        view_model::client(session, &client.read())
+    });
+    let responses = player.watch_text(move |session| {
+        player.throttled_revision.track();
+        state.get().map_or_else(Vec::new, |client| session.client_log(client.id, MAX_EVENTS))
+    });
+    let waiting =
+        move || !player.playing.get() && state.get().is_some_and(|client| client.pending_ops > 0);
+    let is = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
+    view! {
+        <form class="ask" data-role="ask" on:submit=submit>
+            <Select label="Client" role_name="ask-client" options=clients value=client set_value=picked.write_only() />
+            <Select label="Does" role_name="ask-verb" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
+            {field("Key", "ask-key", key)}
+            <Show when=move || is(&["cas"])>{field("If it holds", "ask-expected", expected)}</Show>
+            <Show when=move || is(&["put", "cas", "append"])>{field("Value", "ask-value", value)}</Show>
+            <Show when=move || is(&["get"])>
+                <Select label="By" role_name="ask-reading" options=read_modes() value=read_mode set_value=read_mode.write_only() />
+            </Show>
+            <button type="submit" class="button small main" data-role="ask-send">"Send"</button>
+        </form>
+        <Show when=move || !responses.with(Vec::is_empty)>
+            <div class="ask-answers" data-role="ask-answers">
+                <h3>{move || format!("What {} asked and heard", client.get())}</h3>
+                <EventList player=player events=responses />
+            </div>
+        </Show>
+        <Show when=waiting>
+            <p class="quiet" data-role="ask-waits">"Play on: an answer takes its time."</p>
+        </Show>
+    }
+}
+
+/// The existing clients, or the one that the first operation would create.
+fn clients(session: &Session) -> Vec<String> {
+    let all = view_model::clients(session);
+    let mut names: Vec<String> = all.iter().map(|one| session.name(one.id)).collect();
+    names.truncate(20);
+    if names.is_empty() {
+        let several = session.scenario().clusters.len() > 1;
+        let first = session.clusters_of::<raft::Process>().into_iter().next();
+        let cluster = first.and_then(|at| session.scenario().clusters.get(at));
+        let prefix = cluster.filter(|_| several).map(|spec| format!("{}.", spec.name));
+        names.push(format!("{}c1", prefix.unwrap_or_default()));
+    }
+    names
+}
+
+fn read_modes() -> Vec<String> {
+    let keywords = raft::keywords::READ_MODES.iter().map(|(word, _)| match *word {
+        "within" => "within 500ms".to_owned(),
+        word => word.to_owned(),
+    });
+    std::iter::once(String::new()).chain(keywords).collect()
+}
+
+fn field(label: &'static str, role: &'static str, value: RwSignal<String>) -> impl IntoView {
+    view! {
+        <label>
+            {label}
+            <input class="field" type="text" data-role=role spellcheck="false" autocomplete="off"
+                pattern="[^\"]*" title="Anything but a quotation mark"
+                prop:value=move || value.get()
+                on:input=move |event: Event| value.set(event_target_value(&event))
+                on:keydown=|event| event.stop_propagation() />
+        </label>
+    }
+}
+
+/// A labelled drop-down list. The empty option stands for the store's default.
+#[component]
+fn Select(
+    label: &'static str,
+    role_name: &'static str,
+    #[prop(into)] options: Signal<Vec<String>>,
+    #[prop(into)] value: Signal<String>,
+    set_value: WriteSignal<String>,
+) -> impl IntoView {
+    let option = move |option: String| {
+        let text = if option.is_empty() { "as the store does" } else { &option }.to_owned();
+        let own = option.clone();
+        view! { <option value=option prop:selected=move || value.read() == own>{text}</option> }
+    };
+    view! {
+        <label>
+            {label}
+            <select class="field" data-role=role_name
+                on:change=move |event| set_value.set(event_target_value(&event))
+                on:keydown=|event| event.stop_propagation()
+            >
+                <For each=move || options.get() key=String::clone children=option />
+            </select>
+        </label>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::LABS;
+
+    #[test]
+    fn offers_default_client_when_there_is_none() {
+        assert_eq!(clients(&Session::open(LABS, "raft 3 nodes\n")), ["c1"]);
+        let two = Session::open(LABS, "raft a: 3 nodes\nraft b: 3 nodes\n");
+        assert_eq!(clients(&two), ["a.c1"]);
+    }
+}

@@ -1,0 +1,350 @@
+//! User-visible text for the sharding lab.
+
+use std::collections::BTreeSet;
+
+use shardlab_lab_shards::fact::{
+    MigrationPhase, MigrationStatus, MigrationView, RegionView, ShardGroupView, ShardMachineView,
+    ShardRole, ShardTile, ShardedStoreView,
+};
+use shardlab_lab_shards::strategy::MigrationStrategy;
+use shardlab_layout::unit;
+
+/// Range-partitioned shards are called regions.
+#[must_use]
+pub fn shard_noun(fact: &ShardedStoreView) -> &'static str {
+    let mut tiles = fact.groups.iter().flat_map(|it| &it.tiles);
+    if tiles.any(|it| it.region.is_some()) { "region" } else { "shard" }
+}
+
+#[must_use]
+pub fn title(fact: &ShardedStoreView) -> String {
+    let groups = fact.groups.iter().filter(|it| it.is_member).count();
+    let tiles = fact.groups.iter().flat_map(|it| &it.tiles);
+    // A migrating shard has a tile in both groups.
+    let shards = tiles.map(|it| &it.shard).collect::<BTreeSet<_>>().len();
+    let s = if shards == 1 { "" } else { "s" };
+    let groups = if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") };
+    let size =
+        format!("{shards} {}{s} on {groups}, moves {}", shard_noun(fact), fact.strategy.keyword());
+    if fact.name.is_empty() { size } else { format!("{}: {size}", fact.name) }
+}
+
+/// The CSS class and text of the status line.
+#[must_use]
+pub fn status(fact: &ShardedStoreView) -> (&'static str, String) {
+    let Some(last) = fact.configurations.first() else {
+        return ("waiting", "The controller has no leader yet".to_owned());
+    };
+    let head = format!("Configuration {}: {}", last.epoch, last.reason);
+    let head = match fact.rate_limit {
+        Some(limit) => {
+            format!("{head}. Copies take at most {}/s from each machine", unit::bytes(limit as f64))
+        }
+        None => head,
+    };
+    match fact.unavailable.as_slice() {
+        [] => ("good", format!("{head}. Every {} is served.", shard_noun(fact))),
+        [one] => ("waiting", format!("{head}. Nobody serves {one}.")),
+        several => ("waiting", format!("{head}. Nobody serves {}.", several.join(" "))),
+    }
+}
+
+#[must_use]
+pub fn group(fact: &ShardGroupView) -> String {
+    let leader = match &fact.leader {
+        Some(leader) => format!("led by {leader}"),
+        None => "nobody leads".to_owned(),
+    };
+    let gone = if fact.is_member { "" } else { ", has left" };
+    format!("{leader}, configuration {}{gone}", fact.epoch)
+}
+
+/// The CSS class and description of a shard's state in one group.
+#[must_use]
+pub fn tile(fact: &ShardTile) -> (&'static str, String) {
+    let other = fact.other.as_deref().unwrap_or("another group");
+    match fact.role {
+        ShardRole::Served => ("served", "served here".to_owned()),
+        ShardRole::Awaited => ("awaited", format!("awaited from {other}")),
+        ShardRole::HandedOff => ("given", format!("given to {other}, kept until it is there")),
+    }
+}
+
+#[must_use]
+pub fn locks(fact: &ShardTile) -> Option<String> {
+    match fact.locked.as_slice() {
+        [] => None,
+        [one] => Some(format!("{one} locked")),
+        [one, other] => Some(format!("{one} and {other} locked")),
+        all => Some(format!("{} keys locked", all.len())),
+    }
+}
+
+/// A region's key range, and its size and load.
+#[must_use]
+pub fn region(fact: &RegionView) -> (String, String) {
+    let keys = match (fact.keys.0.as_str(), fact.keys.1.as_str()) {
+        ("", "") => "all keys".to_owned(),
+        ("", next) => format!("before {next}"),
+        (first, "") => format!("from {first} on"),
+        (first, next) => format!("{first} – {next}"),
+    };
+    let old = match fact.versions {
+        0 => String::new(),
+        count => format!(" with {}", unit::format_value(count as f64, "old versions")),
+    };
+    let requests = if fact.load == 1 { "request" } else { "requests" };
+    (keys, format!("{}{old}, {} {requests}/s", unit::bytes(fact.bytes as f64), fact.load))
+}
+
+fn phase(phase: MigrationPhase, part: u64) -> String {
+    match phase {
+        MigrationPhase::Waiting => "to move".to_owned(),
+        MigrationPhase::Copying => format!("copying {part} %"),
+        MigrationPhase::CatchingUp => "catching up".to_owned(),
+        MigrationPhase::Switching => "switching".to_owned(),
+        MigrationPhase::Fetching => format!("fetching {part} %"),
+        MigrationPhase::CleaningUp => "cleaning up".to_owned(),
+    }
+}
+
+/// The source or destination of a migrating shard, and the phase.
+#[must_use]
+pub fn migration_hint(fact: &ShardTile) -> Option<String> {
+    let arrow = if fact.role == ShardRole::HandedOff { '→' } else { '←' };
+    let other = fact.other.as_ref().map(|other| format!("{arrow} {other}"));
+    let all: Vec<String> =
+        other.into_iter().chain(fact.phase.map(|it| phase(it.0, it.1))).collect();
+    (!all.is_empty()).then(|| all.join(", "))
+}
+
+#[must_use]
+pub fn machine(fact: &ShardMachineView) -> String {
+    let each = fact.replicas.iter().map(|it| match it.is_leader {
+        true => format!("leads {}", it.group),
+        false => it.group.clone(),
+    });
+    match fact.is_up {
+        true => format!("{}: {}", fact.name, each.collect::<Vec<_>>().join(", ")),
+        false => format!("{}: off", fact.name),
+    }
+}
+
+#[must_use]
+pub fn migration_summary(fact: &MigrationView) -> String {
+    let (keys, bytes) = fact.size;
+    let size =
+        format!("{}, {}", unit::format_value(keys as f64, "keys"), unit::bytes(bytes as f64));
+    let size = match fact.verified {
+        (false, 0) => size,
+        (true, 0) => format!("{size}, verified"),
+        (false, _) => format!("a copy differed; {size}"),
+        (true, bad) => format!("{size}, copy {} verified", bad + 1),
+    };
+    match (fact.state, fact.is_unavailable, bytes) {
+        (MigrationStatus::Finished, ..) => size,
+        (MigrationStatus::Cancelled, ..) => "cancelled".to_owned(),
+        (_, _, 0) => "not begun".to_owned(),
+        (_, true, _) => format!("{size} so far"),
+        (_, false, _) => format!("{size} so far, still served"),
+    }
+}
+
+/// Phase, rate and remaining time; `None` once the migration has ended.
+#[must_use]
+pub fn progress(fact: &MigrationView) -> Option<String> {
+    let part = phase(fact.phase?, fact.percent_copied);
+    match fact.state {
+        MigrationStatus::Finished | MigrationStatus::Cancelled => None,
+        MigrationStatus::Paused => Some(format!("{part}, stands still")),
+        MigrationStatus::Running => {
+            let rate = format!("{part}, {}/s", unit::bytes(fact.rate as f64));
+            Some(match fact.time_remaining {
+                Some(left) if fact.percent_copied < 100 => {
+                    format!("{rate}, {} left", unit::time(left.0 as f64))
+                }
+                _ => rate,
+            })
+        }
+    }
+}
+
+#[must_use]
+pub fn scoped_statement(name: &str, statement: &str) -> String {
+    if name.is_empty() { statement.to_owned() } else { format!("{name}: {statement}") }
+}
+
+#[must_use]
+pub fn qualified_group(fact: &ShardedStoreView, group: &str) -> String {
+    if fact.name.is_empty() { group.to_owned() } else { format!("{}.{group}", fact.name) }
+}
+
+/// The last active group cannot leave.
+#[must_use]
+pub fn may_leave(fact: &ShardedStoreView, group: &ShardGroupView) -> bool {
+    group.is_member && fact.groups.iter().any(|it| it.is_member && it.name != group.name)
+}
+
+/// The statement that toggles the migration rate limit, and its button label.
+#[must_use]
+pub fn throttle(fact: &ShardedStoreView) -> (String, &'static str) {
+    let (rate, label) = match fact.rate_limit {
+        None => ("100kB/s", "Limit moves to 100 kB/s"),
+        Some(_) => ("off", "Lift the limit on moves"),
+    };
+    (scoped_statement(&fact.name, &format!("throttle-moves {rate}")), label)
+}
+
+/// The currently available commands, as (keyword, button label).
+#[must_use]
+pub fn migration_commands(fact: &MigrationView) -> &'static [(&'static str, &'static str)] {
+    match fact.state {
+        MigrationStatus::Running => &[("pause-move", "Pause"), ("cancel-move", "Cancel")],
+        MigrationStatus::Paused => &[("resume-move", "Resume"), ("cancel-move", "Cancel")],
+        MigrationStatus::Cancelled | MigrationStatus::Finished => &[],
+    }
+}
+
+/// How many keys clients had to wait for, and how long.
+#[must_use]
+pub fn waits(fact: &MigrationView) -> String {
+    match fact.waits {
+        (0, _) => "none".to_owned(),
+        (count, longest) => format!("{count}, up to {}", unit::time(longest.0 as f64)),
+    }
+}
+
+/// The longest time that a completed migration made a key unavailable, in microseconds.
+fn longest_unavailability(fact: &ShardedStoreView) -> Option<u64> {
+    let moves = fact.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.is_done);
+    moves.map(|it| it.downtime.max(it.waits.1).0).max()
+}
+
+/// Explains which store had the shortest unavailability; `None` if all use the same strategy.
+#[must_use]
+pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
+    let mut times: Vec<(u64, &ShardedStoreView)> = Vec::new();
+    for store in stores {
+        times.push((longest_unavailability(store)?, store));
+    }
+    let (least, best) = times.iter().min_by_key(|(time, _)| *time)?;
+    if stores.iter().all(|store| store.strategy == best.strategy) {
+        return None;
+    }
+    let others = times.iter().filter(|(_, store)| store.name != best.name);
+    let others: Vec<String> = others
+        .map(|(time, store)| format!("{} with {}", store.name, unit::time(*time as f64)))
+        .collect();
+    let why = match best.strategy {
+        MigrationStrategy::StopCopy => "little had to be copied after its old owner stopped",
+        MigrationStrategy::CatchUp => {
+            "it copied while the old owner served, and only the last writes came after that"
+        }
+        MigrationStrategy::OnDemand => {
+            "its new owner served at once, and fetched what clients asked for"
+        }
+        MigrationStrategy::DualWrite => {
+            "both owners had each write, and nothing was to be caught up"
+        }
+        MigrationStrategy::AtomicSlot => "writes waited until the stream was through",
+    };
+    let time = unit::time(*least as f64);
+    Some(format!(
+        "Shortest in the dark: {} with {time}, as {why}. Then {}.",
+        best.name,
+        others.join(", ")
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_lab_shards::{LAB, view_model};
+    use shardlab_runtime::lab::Registry;
+    use shardlab_ui::player::fact::Session;
+
+    static LABS: Registry = Registry::new(&[&LAB]);
+
+    #[test]
+    fn migration_shows_progress_and_commands() {
+        let text = "network latency 1ms, bandwidth 1MB/s\n\
+                    shards a: 6 machines, 2 groups, 2 shards, moves catch-up\n\
+                    load 400 keys, values 2kB\nat 1s move s0 to g2\nat 1500ms pause-move s0\n\
+                    at 2s resume-move s0\nend 4s";
+        let mut session = Session::open(LABS, text);
+        while !session.compute(10_000) {}
+        let mut at = |millis: u64| {
+            session.seek(shardlab_ui::player::fact::Time(millis * 1_000));
+            let fact = view_model::store(&session, 0).expect("it is there");
+            let all = fact.configurations.into_iter().flat_map(|it| it.moves);
+            all.last().expect("a shard moves")
+        };
+        let going = at(1_400);
+        let label = progress(&going).expect("it is under way");
+        assert!(label.contains(" left") && label.contains("/s"), "{label}");
+        assert!(label.starts_with("copying "), "{label}");
+        assert_eq!(migration_commands(&going)[0], ("pause-move", "Pause"));
+        let paused = at(1_900);
+        assert!(progress(&paused).is_some_and(|label| label.ends_with("stands still")));
+        assert_eq!(migration_commands(&paused)[0], ("resume-move", "Resume"));
+        let done = at(4_000);
+        assert_eq!((progress(&done), migration_commands(&done).len()), (None, 0));
+        assert!(done.can_revert && !going.can_revert);
+    }
+
+    #[test]
+    fn describes_store_groups_and_machines() {
+        let text = "shards a: 4 machines, 2 groups, 6 shards\nat 1s join g3\nend 2s";
+        let mut session = Session::open(LABS, text);
+        while !session.compute(10_000) {}
+        session.seek(session.end());
+        let fact = view_model::store(&session, 0).expect("it is there");
+        assert_eq!(title(&fact), "a: 6 shards on 3 groups, moves stop-copy");
+        let (class, label) = status(&fact);
+        assert_eq!(class, "good");
+        assert!(label.starts_with("Configuration 3: g3 is ready for its share"), "{label}");
+        assert_eq!(fact.configurations[0].moves.len(), 2);
+        let tiles: usize = fact.groups.iter().map(|it| it.tiles.len()).sum();
+        assert_eq!((fact.groups.len(), tiles, fact.machines.len()), (3, 6, 7));
+        assert!(group(&fact.groups[0]).contains("led by"));
+        assert!(machine(&fact.machines[0]).contains("n1: "));
+    }
+
+    #[test]
+    fn lock_follows_key_unless_split_drops_it() {
+        let text = include_str!("../../../../static/scenarios/shards/region-locks.lab");
+        let shown = |text: &str, at: u64| {
+            let mut session = Session::open(LABS, text);
+            while !session.compute(10_000) {}
+            session.seek(shardlab_ui::player::fact::Time(at * 1_000));
+            let fact = view_model::store(&session, 0).expect("it is there");
+            let of = |group: &ShardGroupView| {
+                let tiles = group.tiles.iter().filter_map(|it| Some((&it.shard, locks(it)?)));
+                tiles
+                    .map(|(shard, locks)| format!("{} {shard}: {locks}", group.name))
+                    .collect::<Vec<_>>()
+            };
+            fact.groups.iter().flat_map(of).collect::<String>()
+        };
+        let all = [800, 1_080, 1_250, 1_900, 2_400].map(|at| shown(text, at));
+        assert_eq!(all, ["", "g1 s0: x locked", "g1 s1: x locked", "g2 s1: x locked", ""]);
+        assert_eq!(shown(&format!("{text}bug split-unlocks"), 1_250), "");
+    }
+
+    #[test]
+    fn describes_region_key_ranges() {
+        let text = "shards 3 machines, 2 groups, 1 region\nload 90 keys\nend 2s";
+        let mut session = Session::open(LABS, text);
+        while !session.compute(10_000) {}
+        session.seek(session.end());
+        let fact = view_model::store(&session, 0).expect("it is there");
+        assert_eq!(title(&fact), "1 region on 2 groups, moves stop-copy");
+        assert!(status(&fact).1.ends_with("Every region is served."));
+        let label = |first: &str, next: &str| {
+            let keys = (first.to_owned(), next.to_owned());
+            region(&RegionView { keys, bytes: 2_000, load: 7, versions: 0 }).0
+        };
+        assert_eq!([label("", ""), label("", "m")], ["all keys", "before m"]);
+        assert_eq!([label("m", ""), label("c", "m")], ["from m on", "c – m"]);
+    }
+}

@@ -1,0 +1,90 @@
+//! The network diagram: machines, controllers, clients and messages in flight.
+
+use leptos::html;
+use leptos::prelude::*;
+use shardlab_layout::point::{Rect, format_px};
+use shardlab_ui::cluster::clients::InnerNodes;
+use shardlab_ui::cluster::layout::ClusterLayout;
+use shardlab_ui::cluster::messages::MessageMarks;
+use shardlab_ui::cluster::partitions::PartitionLines;
+use shardlab_ui::player::fact::PowerState;
+use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::views::display;
+use shardlab_ui::widgets::measure::use_element_size;
+use web_sys::{KeyboardEvent, MouseEvent};
+
+/// The diagram is never scaled, so that touch targets keep their size.
+const MAX_FRAME: Rect = Rect { x: 0.0, y: 0.0, width: 560.0, height: 280.0 };
+const MIN_WIDTH: f64 = 240.0;
+
+#[component]
+pub(crate) fn NetworkDiagram(player: Player, cluster: usize) -> impl IntoView {
+    let node = NodeRef::<html::Div>::new();
+    let size = use_element_size(node);
+    let frame = Memo::new(move |_| Rect {
+        width: size.get().0.clamp(MIN_WIDTH, MAX_FRAME.width),
+        ..MAX_FRAME
+    });
+    let plan = ClusterLayout::watch(player, cluster, frame, true);
+    view! {
+        <div class="wires-place" node_ref=node><svg class="wires" width=move || format_px(frame.get().width) height=format_px(MAX_FRAME.height) role="group" aria-label="Machines, and messages on their way" data-role="wires">
+            <PartitionLines player=player plan=plan />
+            <InnerNodes player=player plan=plan small=false />
+            <MessageMarks bare=true player=player plan=plan small=false />
+            <For each=move || plan.with(|plan| plan.storage.clone()) key=|id| *id let:id>
+                <Machine player plan id />
+            </For>
+        </svg></div>
+    }
+}
+
+#[component]
+fn Machine(player: Player, plan: Memo<ClusterLayout>, id: u32) -> impl IntoView {
+    let details = player.watch_snapshot(move |scene| {
+        let node = scene.nodes.iter().find(|node| node.id.0 == id)?;
+        Some((node.name.clone(), node.power == PowerState::Up, display::describe_node(node)))
+    });
+    let name = move || {
+        details.with(|details| details.as_ref().map_or_else(String::new, |it| it.0.clone()))
+    };
+    let is_up = move || details.with(|details| details.as_ref().is_none_or(|it| it.1));
+    let label = move || {
+        details.with(|details| details.as_ref().map_or_else(String::new, |it| it.2.clone()))
+    };
+    let at = Memo::new(move |_| plan.with(|plan| plan.marks.get(&id).copied().unwrap_or_default()));
+    let chosen = move || player.is_selected(&SelectedItem::Node(name()));
+    let click = move |event: MouseEvent| {
+        event.stop_propagation();
+        player.select(SelectedItem::Node(name()), event.shift_key());
+    };
+    let key = move |event: KeyboardEvent| {
+        if matches!(event.key().as_str(), "Enter" | " ") {
+            event.prevent_default();
+            event.stop_propagation();
+            player.select(SelectedItem::Node(name()), event.shift_key());
+        }
+    };
+    let hue = move || format!("var(--node-{})", plan.with(|plan| plan.hue(id)));
+    view! {
+        <g
+            class="node"
+            class:fault=move || !is_up()
+            class:chosen=chosen
+            data-wire=name
+            role="button"
+            tabindex="0"
+            aria-label=label
+            style:transform=move || format!("translate({}px,{}px)", format_px(at.get().0.x), format_px(at.get().0.y))
+            style=("--hue", hue)
+            on:click=click
+            on:keydown=key
+        >
+            <title>{label}</title>
+            <circle class="node-halo" r=move || format_px(at.get().1 + 6.0)></circle>
+            <circle class="node-disk" r=move || format_px(at.get().1)></circle>
+            <text class="node-name" text-anchor="middle" dy="0.36em">
+                {move || display::short_name(&name()).to_owned()}
+            </text>
+        </g>
+    }
+}

@@ -1,0 +1,181 @@
+//! Selection of heat map cells, to zoom in or list their operations.
+
+use leptos::prelude::*;
+use shardlab_lab_shards::heat::{HeatArea, HeatMap, RowRange};
+use shardlab_lab_shards::view_model;
+use shardlab_layout::unit;
+use shardlab_ui::player::Player;
+use shardlab_ui::views::event::EventList;
+use shardlab_ui::widgets::button::Button;
+use wasm_bindgen::JsCast;
+use web_sys::{Element, KeyboardEvent, PointerEvent};
+
+const MAX_LISTED: usize = 8;
+
+#[derive(Clone, Copy)]
+pub struct HeatSelection {
+    player: Player,
+    cluster: usize,
+    map: Memo<Option<HeatMap>>,
+    zoom: RwSignal<Option<HeatArea>>,
+    area: RwSignal<Option<HeatArea>>,
+    /// The anchor and cursor of the selection, each as column and row.
+    corners: StoredValue<[[usize; 2]; 2]>,
+}
+
+impl HeatSelection {
+    pub(super) fn new(
+        player: Player,
+        cluster: usize,
+        map: Memo<Option<HeatMap>>,
+        zoom: RwSignal<Option<HeatArea>>,
+    ) -> Self {
+        Self {
+            player,
+            cluster,
+            map,
+            zoom,
+            area: RwSignal::new(None),
+            corners: StoredValue::new([[0; 2]; 2]),
+        }
+    }
+
+    /// Moves the cursor, keeping the anchor if `extend`. `cell` maps (axis, cursor, axis length) to
+    /// the new coordinate.
+    fn select(self, extend: bool, cell: &dyn Fn(usize, usize, usize) -> usize) {
+        // Pause, or the map would change during selection.
+        self.player.pause();
+        let Some(map) = self.map.get_untracked() else { return };
+        let ([first, last], size) = (self.corners.get_value(), [map.columns(), map.rows.len()]);
+        let next = [0, 1].map(|axis| cell(axis, last[axis], size[axis]).min(size[axis] - 1));
+        let first = if extend { [0, 1].map(|axis| first[axis].min(size[axis] - 1)) } else { next };
+        self.corners.set_value([first, next]);
+        let area = map.area(first, next);
+        if self.area.get_untracked() != area {
+            self.area.set(area);
+        }
+    }
+
+    fn on_pointer(self, event: &PointerEvent, extend: bool) {
+        let Some(frame) = event.current_target() else { return };
+        let frame = frame.unchecked_into::<Element>().get_bounding_client_rect();
+        let fractions = [
+            (f64::from(event.client_x()) - frame.left()) / frame.width(),
+            (f64::from(event.client_y()) - frame.top()) / frame.height(),
+        ];
+        self.select(extend, &|axis, _, size| (fractions[axis] * size as f64) as usize);
+    }
+
+    fn on_key(self, event: &KeyboardEvent) {
+        let has_selection = self.area.with_untracked(Option::is_some);
+        let move_by = |by: [isize; 2]| {
+            let step = |axis: usize, at: usize, _| {
+                at.saturating_add_signed(by[axis] * isize::from(has_selection))
+            };
+            self.select(event.shift_key() && has_selection, &step);
+        };
+        match &*event.key() {
+            "ArrowLeft" => move_by([-1, 0]),
+            "ArrowRight" => move_by([1, 0]),
+            "ArrowUp" => move_by([0, -1]),
+            "ArrowDown" => move_by([0, 1]),
+            "Enter" if has_selection => self.zoom_to(self.area.get_untracked()),
+            "Escape" if has_selection || self.zoom.with_untracked(Option::is_some) => {
+                self.zoom_to(None)
+            }
+            _ => return,
+        }
+        event.prevent_default();
+        event.stop_propagation();
+    }
+
+    /// `None` zooms out.
+    fn zoom_to(self, area: Option<HeatArea>) {
+        self.zoom.set(area);
+        self.area.set(None);
+        self.corners.set_value([[0; 2]; 2]);
+    }
+}
+
+/// Wraps a heat map so that its cells can be selected with the pointer or keyboard.
+#[component]
+pub(crate) fn SelectionFrame(choice: HeatSelection, children: Children) -> impl IntoView {
+    let outline = move || {
+        let area = choice.area.get()?;
+        let map = choice.map.read();
+        let map = map.as_ref()?;
+        let [columns, rows] = map.cells(&area);
+        let percent =
+            |part: usize, total: usize| format!("{:.1}%", part as f64 * 100.0 / total as f64);
+        let [left, width] = [columns.start, columns.len()].map(|it| percent(it, map.columns()));
+        let [top, height] = [rows.start, rows.len()].map(|it| percent(it, map.rows.len()));
+        let is_visible = !columns.is_empty() && !rows.is_empty();
+        is_visible.then(|| view! { <i style:left=left style:width=width style:top=top style:height=height></i> })
+    };
+    view! {
+        <div class="heat-frame" data-role="heat-frame" tabindex="0" role="application"
+            aria-label="Heat map. Arrows choose a cell, with Shift several; Enter zooms in, Escape out."
+            on:keydown=move |event| choice.on_key(&event)
+            on:pointerdown=move |event| choice.on_pointer(&event, event.shift_key())
+            on:pointermove=move |event| if event.buttons() == 1 { choice.on_pointer(&event, true) }>
+            {children()}{outline}
+        </div>
+    }
+}
+
+/// Zoom buttons and the slowest operations in the selected cells.
+#[component]
+pub(crate) fn SelectionDetails(choice: HeatSelection) -> impl IntoView {
+    let HeatSelection { player, cluster, zoom, area, .. } = choice;
+    // Scanning the trace is too slow to repeat on every revision.
+    let operations = Memo::new(move |_| {
+        let Some(area) = area.get() else { return view_model::Operations::default() };
+        player.throttled_revision.track();
+        player.read(|session| view_model::operations(session, cluster, &area, MAX_LISTED))
+    });
+    let status = move || match (area.get(), zoom.get()) {
+        (Some(area), _) => selection_summary(&area, operations.read().count),
+        (None, Some(zoom)) => format!("{}.", area_label(&zoom)),
+        (None, None) => "Choose cells to see their operations.".to_owned(),
+    };
+    let events = Memo::new(move |_| operations.read().slowest.clone());
+    view! {
+        <p class="quiet" role="status" data-role="heat-chosen">{status}</p>
+        <div class="button-row">
+            <Button label="Zoom in" class="small" role_name="heat-in" disabled=Signal::derive(move || area.read().is_none())
+                on_press=move |()| choice.zoom_to(area.get_untracked()) />
+            <Button label="Zoom out" class="small" role_name="heat-out" disabled=Signal::derive(move || zoom.read().is_none())
+                on_press=move |()| choice.zoom_to(None) />
+        </div>
+        <div data-role="heat-operations"><EventList player events /></div>
+    }
+}
+
+fn area_label(area: &HeatArea) -> String {
+    let part = match &area.range {
+        RowRange::Shards(one) if one.len() == 1 => format!("s{}", one.start),
+        RowRange::Shards(some) => format!("s{} to s{}", some.start, some.end - 1),
+        RowRange::Keys(first, next) => {
+            let first = if first.is_empty() { String::new() } else { format!(" from {first}") };
+            format!(
+                "Keys{first}{}",
+                next.as_ref().map(|it| format!(" before {it}")).unwrap_or_default()
+            )
+        }
+    };
+    format!("{part}, {} to {}", unit::time(area.from.0 as f64), unit::time(area.until.0 as f64))
+}
+
+fn selection_summary(area: &HeatArea, count: usize) -> String {
+    let many = match count {
+        0 => "no operation was open".to_owned(),
+        1 => "1 operation was open".to_owned(),
+        _ => {
+            format!(
+                "{} operations were open; the slowest are listed",
+                unit::with_commas(count as u64)
+            )
+        }
+    };
+    format!("{}: {many}.", area_label(area))
+}

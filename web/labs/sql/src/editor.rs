@@ -1,0 +1,228 @@
+//! The SQL editor. Running a statement adds it to the scenario at the current time and sends it to
+//! every gateway, so that results can be compared. Schema dumps from other databases are imported.
+
+use leptos::either::EitherOf3;
+use leptos::html;
+use leptos::prelude::*;
+use shardlab_lab_sql::command;
+use shardlab_lab_sql::command::ImportWarning;
+use shardlab_lab_sql::fact::SqlClusterView;
+use shardlab_lab_sql::view_model;
+use shardlab_ui::player::fact::{Edit, Session, Time};
+use shardlab_ui::player::{EXECUTION_BUDGET, Player};
+use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
+
+use super::dry_run::{self, SlowStatement};
+
+/// The interactive clients, each with its own SQL session.
+pub const CLIENTS: [&str; 3] = ["you", "second", "third"];
+/// A run with less time left is extended so that the statement can finish.
+const MIN_REMAINING_MICROS: u64 = 1_000_000;
+const EXTENSION_MICROS: u64 = 10_000_000;
+
+/// Dry-runs the SQL on a copy of the shards to see whether it would block the page. Schema imports
+/// are all-or-nothing, so a failure in one is returned as an error.
+fn is_slow(player: Player, it: &SlowStatement) -> Result<bool, String> {
+    EXECUTION_BUDGET.begin();
+    let refused = player
+        .read(|session| view_model::dry_run(session, &it.client, &it.text, &EXECUTION_BUDGET));
+    let is_slow = EXECUTION_BUDGET.end();
+    match refused.filter(|_| !is_slow && it.statements > 1 && command::may_be_schema_dump(&it.text))
+    {
+        Some(error) => Err(format!(
+            "{error}\nNothing was run. The scenario “Your own schema” begins without tables."
+        )),
+        None => Ok(is_slow),
+    }
+}
+
+/// A sample query on the first non-empty table.
+fn example(fact: &SqlClusterView) -> Option<String> {
+    let table = fact.tables.iter().find(|table| table.rows.iter().any(|rows| *rows > 0))?;
+    Some(format!("select * from {} limit 5", table.name))
+}
+
+/// Runs SQL as `client` at the current time.
+pub fn run(player: Player, client: &str, text: &str) {
+    let (now, end) = player.read(|session| (session.seek_target().0, session.end().0));
+    if now + MIN_REMAINING_MICROS > end {
+        player.rewrite(&Edit::End(Time(now + EXTENSION_MICROS)));
+    }
+    player.inject_at(now + 1, &command::to_scenario_line(client, text));
+}
+
+fn utf16_len(text: &str) -> u32 {
+    text.encode_utf16().count() as u32
+}
+
+fn split_at_caret(area: &HtmlTextAreaElement) -> (String, String) {
+    let (mut text, mut remaining) =
+        (area.value(), area.selection_start().ok().flatten().unwrap_or(0) as usize);
+    let mut at = 0;
+    for ch in text.chars() {
+        let Some(less) = remaining.checked_sub(ch.len_utf16()) else { break };
+        (remaining, at) = (less, at + ch.len_utf8());
+    }
+    let after = text.split_off(at);
+    (text, after)
+}
+
+pub fn set_text(area: NodeRef<html::Textarea>, text: &str) {
+    if let Some(area) = area.get_untracked() {
+        area.set_value(text);
+        let _ = area.focus();
+    }
+}
+
+#[component]
+pub(crate) fn QueryForm(
+    player: Player,
+    fact: Memo<Option<SqlClusterView>>,
+    area: NodeRef<html::Textarea>,
+) -> impl IntoView {
+    let error = RwSignal::new(None::<String>);
+    let warnings = RwSignal::new(Vec::<String>::new());
+    let completions = RwSignal::new(Vec::<String>::new());
+    let client = RwSignal::new(CLIENTS[0].to_owned());
+    let pending = RwSignal::new(None::<SlowStatement>);
+    let add = move |SlowStatement { client, text, statements }: SlowStatement| {
+        // This statement was dry-run, so if the rest of the run is complete, no confirmation is
+        // needed.
+        let is_complete = player.read(Session::is_complete);
+        run(player, &client, &text);
+        if is_complete {
+            player.force_continue();
+        }
+        if statements == 1 {
+            player.run_until(&format!("{client}, after"), &[]);
+        } else {
+            player.play();
+        }
+    };
+    let decide = move |confirmed: bool| {
+        let it = pending.get_untracked();
+        pending.set(None);
+        let _ = area.get_untracked().map(|area| area.focus());
+        it.filter(|_| confirmed).map(add);
+    };
+    let send = move |area: HtmlTextAreaElement| {
+        let (mut text, client) = (area.value(), client.get_untracked());
+        pending.set(None);
+        warnings.set(Vec::new());
+        completions.set(Vec::new());
+        // Translate a foreign schema to our dialect.
+        if command::needs_import(&text) {
+            let imported = command::import_schema(&text);
+            warnings.set(imported.warnings.iter().map(ImportWarning::render).collect());
+            text = imported.sql;
+        }
+        match command::validate(&text) {
+            Ok(statements) => {
+                error.set(None);
+                // The result appears below the editor.
+                area.scroll_into_view();
+                let it = SlowStatement { client, text, statements };
+                match is_slow(player, &it) {
+                    Ok(false) => add(it),
+                    Ok(true) => pending.set(Some(it)),
+                    Err(message) => {
+                        warnings.set(Vec::new());
+                        error.set(Some(message));
+                    }
+                }
+            }
+            Err((message, range)) => {
+                error.set(Some(message));
+                let [from, to] = range.map(|at| utf16_len(text.get(..at).unwrap_or(&text)));
+                let _ = (area.focus(), area.set_selection_range(from, to));
+            }
+        }
+    };
+    let run = move || {
+        if let Some(area) = area.get_untracked() {
+            send(area);
+        }
+    };
+    let suggest = move |_| {
+        let Some(area) = area.get_untracked() else { return };
+        let before = split_at_caret(&area).0;
+        fact.with(|fact| {
+            completions
+                .set(command::completions(&before, fact.as_ref().map_or(&[], |it| &it.tables)).1);
+        });
+    };
+    let complete = move |word: &str| {
+        let Some(field) = area.get_untracked() else { return };
+        let (mut text, after) = split_at_caret(&field);
+        text.truncate(text.len() - command::completions(&text, &[]).0.len());
+        text += word;
+        set_text(area, &format!("{text}{after}"));
+        let _ = field.set_selection_range(utf16_len(&text), utf16_len(&text));
+        completions.set(Vec::new());
+    };
+    let example = Memo::new(move |_| fact.with(|fact| fact.as_ref().and_then(example)));
+    let submit = move |event: SubmitEvent| {
+        event.prevent_default();
+        run();
+    };
+    let key = move |event: KeyboardEvent| {
+        if event.key() == "Enter" && (event.ctrl_key() || event.meta_key()) {
+            event.prevent_default();
+            run();
+        } else if event.key() == "Escape" && pending.get_untracked().is_some() {
+            decide(false);
+        } else if let Some(first) = completions.get_untracked().first() {
+            match &*event.key() {
+                "Tab" if !event.shift_key() => {
+                    event.prevent_default();
+                    complete(first);
+                }
+                _ => completions.set(Vec::new()),
+            }
+        }
+    };
+    let completion = move |word: String| {
+        let label = word.clone();
+        view! { " " <button type="button" class="link" on:click=move |_| complete(&word)><code>{label}</code></button> }
+    };
+    let hint = move || match example.get() {
+        _ if !completions.read().is_empty() => EitherOf3::A(view! {
+            <kbd>"Tab"</kbd>{completions.get().into_iter().map(completion).collect_view()}
+        }),
+        Some(query) => {
+            let label = query.clone();
+            EitherOf3::B(view! {
+                "Such as " <button type="button" class="link" on:click=move |_| set_text(area, &query)><code>{label}</code></button>
+            })
+        }
+        None => EitherOf3::C(view! {
+            "No table has rows yet. Paste a schema, or make rows: "
+            <code>"create table t as select i, zipf(i, 100, 1.1) k from generate_series(1, 1000) i"</code>
+        }),
+    };
+    view! {
+        <form class="sql-ask" on:submit=submit>
+            <label>
+                <span class="hidden-words">"SQL"</span>
+                <textarea class="field" rows="2" spellcheck="false" autocapitalize="off" data-role="sql-text" node_ref=area
+                    placeholder="select count(*) from orders" on:keydown=key on:input=suggest></textarea>
+            </label>
+            <select class="field" aria-label="Session" data-role="sql-session" on:change=move |event| client.set(event_target_value(&event))>
+                {CLIENTS.iter().map(|it| view! { <option value=*it>{format!("Session: {it}")}</option> }).collect_view()}
+            </select>
+            <button type="submit" class="button small main" title="Run (Ctrl+Enter)" data-role="sql-run">"Run"</button>
+            <p class="quiet" data-role="sql-example" aria-live="polite">{hint}</p>
+            {move || pending.get().map(|it| untrack(|| dry_run::panel(player, Some(&it), Callback::new(decide))))}
+            <div role="alert">{move || error.get().map(|error| view! { <pre class="sql-wrong">{error}</pre> })}</div>
+            <div role="status">{move || {
+                let warnings = warnings.get();
+                (!warnings.is_empty()).then(|| view! {
+                    <details open=true data-role="sql-left">
+                        <summary>"Taken over, but for this:"</summary>
+                        <ul>{warnings.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}</ul>
+                    </details>
+                })
+            }}</div>
+        </form>
+    }
+}

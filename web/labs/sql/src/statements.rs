@@ -1,0 +1,209 @@
+//! Recent statements and their execution details.
+
+use leptos::either::Either;
+use leptos::html;
+use leptos::prelude::*;
+use shardlab_lab_sql::cost::CostEntry;
+use shardlab_lab_sql::statement_view::{CompletionStatus, ShardCostView, StatementView};
+use shardlab_lab_sql::view_model::{self, StatementSummary};
+use shardlab_layout::unit;
+use shardlab_ui::export;
+use shardlab_ui::player::Player;
+
+use super::editor;
+use super::plan::{CostTable, Plans};
+use super::result_table::ResultTable;
+
+const MAX_LISTED_WHILE_PLAYING: usize = 8;
+
+/// The recent statements, and the details of the selected or newest one.
+#[component]
+pub(crate) fn Statements(
+    player: Player,
+    cluster: usize,
+    /// The query editor, if this sheet has one.
+    area: Option<NodeRef<html::Textarea>>,
+    small: bool,
+) -> impl IntoView {
+    let all = player.watch(move |session| view_model::statements(session, cluster));
+    // The clicked statement and the newest one at that time: a newer statement cancels the selection.
+    let clicked = RwSignal::new(None::<[u32; 2]>);
+    let selected = Memo::new(move |_| {
+        let (clicked, all) = (clicked.get(), all.read());
+        let newest = all.last()?;
+        Some(all.iter().find(|it| clicked == Some([it.seq, newest.seq])).unwrap_or(newest).seq)
+    });
+    let statement = player.watch(move |session| view_model::statement(session, selected.get()?));
+    let list = move || {
+        let (all, selected) = (all.get(), selected.get());
+        let newest = all.last().map_or(0, |it| it.seq);
+        let listed = all.iter().rev().take(if player.playing.get() {
+            MAX_LISTED_WHILE_PLAYING
+        } else {
+            all.len()
+        });
+        listed
+            .map(|it| statement_item(clicked, newest, it, Some(it.seq) == selected))
+            .collect_view()
+    };
+    view! {
+        {(!small).then(|| view! {
+            <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>"No answer yet: what is below is earlier"</p>
+            <SchemaChange player cluster />
+            <ol class="sql-list" reversed=true aria-label="Statements, the newest first" data-role="sql-list">{list}</ol>
+        })}
+        <Show when=move || statement.read().is_some()>
+            <StatementDetails player statement area small />
+        </Show>
+    }
+}
+
+/// Query costs before and after the latest schema change.
+#[component]
+fn SchemaChange(player: Player, cluster: usize) -> impl IntoView {
+    let change = player.watch(move |session| view_model::schema_change(session, cluster));
+    let title = Signal::derive(move || {
+        format!("Before and after: {}", change.read().as_ref().map_or("", |it| &it.text))
+    });
+    let rows = Signal::derive(move || change.get().map(|it| it.queries).unwrap_or_default());
+    view! { <Show when=move || change.read().is_some()><CostTable title rows /></Show> }
+}
+
+fn status_class(outcome: CompletionStatus) -> &'static str {
+    match outcome {
+        CompletionStatus::Answered => "good",
+        CompletionStatus::Refused | CompletionStatus::Partial => "waiting",
+        CompletionStatus::Unanswered => "fault",
+    }
+}
+
+fn statement_item(
+    chosen: RwSignal<Option<[u32; 2]>>,
+    newest: u32,
+    statement: &StatementSummary,
+    is_shown: bool,
+) -> impl IntoView + use<> {
+    let event = statement.seq;
+    let choose = move |_| chosen.set(Some([event, newest]));
+    let prefix = match statement.status {
+        CompletionStatus::Answered => "",
+        CompletionStatus::Refused => "refused, ",
+        CompletionStatus::Partial => "partial, ",
+        CompletionStatus::Unanswered => "failed, ",
+    };
+    let latency = format!("{prefix}{}", unit::time(statement.latency.0 as f64));
+    view! {
+        <li>
+            <button type="button" class="link" aria-pressed=is_shown.to_string() on:click=choose>
+                <b>{statement.client.clone()}</b><code>{statement.text.clone()}</code><span class=status_class(statement.status)>{latency}</span>
+            </button>
+        </li>
+    }
+}
+
+#[component]
+fn StatementDetails(
+    player: Player,
+    statement: Memo<Option<StatementView>>,
+    area: Option<NodeRef<html::Textarea>>,
+    small: bool,
+) -> impl IntoView {
+    view! {
+        <div class="sql-one" data-role="sql-one">
+            {small.then(|| view! { <code>{move || statement.read().as_ref().map(|it| it.text.clone())}</code> })}
+            {move || statement.read().as_ref().map(status)}
+            <Show when=move || !small && statement.read().as_ref().is_some_and(|it| !it.columns.is_empty())>
+                <ResultTable player statement />
+            </Show>
+            {(!small).then_some(move || statement.read().as_ref().map(|it| actions(player, it, area)))}
+            {move || statement.read().as_ref().filter(|it| !it.shards.is_empty()).map(|it| lanes(&it.shards))}
+            <Show when=move || !small && statement.read().as_ref().is_some_and(|it| !it.plan.is_empty())>
+                <Plans player statement />
+            </Show>
+        </div>
+    }
+}
+
+fn status(statement: &StatementView) -> impl IntoView + use<> {
+    if statement.status == CompletionStatus::Refused {
+        return Either::Left(view! { <pre class="sql-wrong">{statement.message.clone()}</pre> });
+    }
+    let preposition = if statement.status == CompletionStatus::Unanswered { "after" } else { "in" };
+    let latency = unit::time(statement.latency.0 as f64);
+    let straggler = straggler(&statement.shards).unwrap_or_default();
+    let text = format!("{} {preposition} {latency}{straggler}", statement.message);
+    Either::Right(
+        view! { <p class=format!("state {}", status_class(statement.status)) data-role="sql-said">{text}</p> },
+    )
+}
+
+fn actions(
+    player: Player,
+    statement: &StatementView,
+    area: Option<NodeRef<html::Textarea>>,
+) -> impl IntoView + use<> {
+    let (seq, text) = (statement.event.0, statement.text.clone());
+    let export_csv = move |_| {
+        if let Some(csv) = player.read(|session| view_model::result_csv(session, seq)) {
+            export::download_text("answer.csv", "text/csv", &csv);
+        }
+    };
+    view! {
+        <div class="button-row">
+            {area.map(|area| view! {
+                <button type="button" class="button small" data-role="sql-edit" on:click=move |_| editor::set_text(area, &text)>"Edit statement"</button>
+            })}
+            {(statement.rows > 0).then(|| view! { <button type="button" class="button small" on:click=export_csv>"Export CSV"</button> })}
+        </div>
+    }
+}
+
+/// The shard that all others waited for, if it took at least twice as long as any of them.
+fn straggler(shards: &[ShardCostView]) -> Option<String> {
+    let responding = shards.iter().filter(|lane| !lane.timed_out);
+    let latency = |lane: &ShardCostView| lane.cost.map_or(0, |stats| stats.latency.0);
+    let slowest = responding.clone().find(|lane| lane.is_slowest)?;
+    let next =
+        responding.filter(|lane| !lane.is_slowest).map(latency).max().filter(|next| *next > 0)?;
+    let time = unit::time(next as f64);
+    let text = || format!("; {} was the slowest, the next took {time}", slowest.name);
+    (latency(slowest) >= 2 * next).then(text)
+}
+
+fn work_summary(work_summary: &CostEntry) -> String {
+    let (rows, bytes) =
+        (unit::count(work_summary.rows as f64), unit::bytes(work_summary.bytes as f64));
+    format!("{} read, {rows} moved ({bytes})", unit::rows(work_summary.rows_scanned))
+}
+
+/// A latency bar for each shard.
+fn lanes(shards: &[ShardCostView]) -> impl IntoView + use<> {
+    let longest = shards.iter().filter_map(|lane| lane.cost).map(|it| it.latency.0).max();
+    let longest = longest.unwrap_or(0).max(1);
+    let lane = |lane: &ShardCostView| {
+        let Some(stats) = lane.cost else {
+            return Either::Left(
+                view! { <li class="idle"><b>{lane.name.clone()}</b><span>"not asked"</span></li> },
+            );
+        };
+        let width = format!("{}%", (stats.latency.0 * 100 / longest).max(1));
+        let time = unit::time(stats.latency.0 as f64);
+        let (class, label) = match (lane.timed_out, lane.is_slowest) {
+            (true, _) => ("fault", format!("silent for {time}")),
+            (false, true) => ("slowest", format!("{time}, the slowest; {}", work_summary(&stats))),
+            (false, false) => ("done", format!("{time}; {}", work_summary(&stats))),
+        };
+        let label = match lane.hedged {
+            None => label,
+            Some(false) => format!("{label}; asked twice, the first answered first"),
+            Some(true) => format!("{label}; asked twice, the second answered first"),
+        };
+        Either::Right(
+            view! { <li class=class><b>{lane.name.clone()}</b><i><i style:width=width></i></i><span>{label}</span></li> },
+        )
+    };
+    // Labels that list several nodes need a wider column.
+    let name_len = shards.iter().map(|lane| lane.name.len()).max().unwrap_or(0);
+    let name_width = (name_len > 3).then(|| format!("{}ch", name_len + 1));
+    view! { <ul class="sql-lanes" style=("--names", name_width) aria-label="Shards" data-role="sql-lanes">{shards.iter().map(lane).collect_view()}</ul> }
+}

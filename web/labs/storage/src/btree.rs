@@ -1,0 +1,102 @@
+//! The B-tree diagram: WAL, cache, and the fill factor of pages on each level.
+
+use std::fmt::Write as _;
+
+use leptos::prelude::*;
+use shardlab_lab_storage::fact::{BtreeView, PageState};
+
+use super::labels::bytes;
+use super::{BAR_LEFT, BAR_WIDTH, DIAGRAM_WIDTH, bar};
+
+/// Pairs of CSS class and label.
+pub const LEGEND: &[(&str, &str)] = &[
+    ("table", "a page on the disk"),
+    ("memory", "in memory, too"),
+    ("merging", "changed, and not written yet"),
+];
+
+const ROW_HEIGHT: u32 = 26;
+const LEVEL_HEIGHT: u32 = 34;
+const MAX_BARS: usize = 110;
+
+pub fn diagram(tree: &BtreeView, log: u64) -> impl IntoView + use<> {
+    let (cached, capacity) = tree.cache;
+    let checkpoint = tree.checkpoint.unwrap_or((0, 1));
+    let label = tree.checkpoint.map_or_else(String::new, |(done, all)| format!("{done} of {all}"));
+    let lines = vec![
+        bar(2, "log", (log, log.max(1_000_000)), "table", bytes(log)),
+        bar(2 + ROW_HEIGHT, "cache", tree.cache, "memory", format!("{cached} of {capacity} pages")),
+        bar(2 + ROW_HEIGHT * 2, "checkpoint", checkpoint, "merging", label),
+    ];
+    let mut y = 2 + ROW_HEIGHT * 3;
+    let mut levels = Vec::new();
+    for (number, pages) in tree.levels.iter().enumerate() {
+        let name = match number {
+            _ if number + 1 == tree.levels.len() => "leaves",
+            0 => "root",
+            _ => "inner",
+        };
+        let label =
+            if pages.len() == 1 { "1 page".to_owned() } else { format!("{} pages", pages.len()) };
+        levels.push(view! {
+            <text x="0" y=y + 18>{name}</text>
+            <rect class="bed" x=BAR_LEFT y=y width=BAR_WIDTH height=LEVEL_HEIGHT - 6></rect>
+            {[PageState::Cold, PageState::Cached, PageState::Dirty].map(|state| {
+                view! { <path class=class(state) d=bars(pages, state, y)></path> }
+            }).collect_view()}
+            <text class="said" x=BAR_LEFT + BAR_WIDTH + 6 y=y + 18>{label}</text>
+        });
+        y += LEVEL_HEIGHT;
+    }
+    let label = format!("A B-tree with {} levels of pages", tree.levels.len());
+    view! {
+        <svg class="engine-drawing" viewBox=format!("0 0 {DIAGRAM_WIDTH} {y}") role="img" aria-label=label data-role="engine-drawing">
+            {lines}
+            {levels}
+        </svg>
+    }
+}
+
+fn class(state: PageState) -> &'static str {
+    match state {
+        PageState::Cold => "table",
+        PageState::Cached => "memory",
+        PageState::Dirty => "merging",
+    }
+}
+
+/// The SVG path of the bars in `state`. A bar that covers several pages takes their most common
+/// state.
+fn bars(pages: &[(u32, PageState)], state: PageState, top: u32) -> String {
+    let count = pages.len().clamp(1, MAX_BARS);
+    let width = f64::from(BAR_WIDTH) / count as f64;
+    let mut path = String::new();
+    for bar in 0..count {
+        let bucket = &pages[bar * pages.len() / count..(bar + 1) * pages.len() / count];
+        let has = |state| bucket.iter().filter(|page| page.1 == state).count();
+        let all = [PageState::Dirty, PageState::Cached, PageState::Cold];
+        let dominant = all.into_iter().max_by_key(|state| has(*state));
+        if bucket.is_empty() || dominant != Some(state) {
+            continue;
+        }
+        let fill = bucket.iter().map(|page| page.0).sum::<u32>() / bucket.len() as u32;
+        let (x, height) =
+            (f64::from(BAR_LEFT) + bar as f64 * width, (LEVEL_HEIGHT - 6) * fill / 1_000);
+        let (bottom, gap) = (top + LEVEL_HEIGHT - 6, if width > 3.0 { 1.0 } else { 0.3 });
+        let _ = write!(path, "M{x:.1} {bottom}v-{height}h{:.1}v{height}z", width - gap);
+    }
+    path
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bar_height_shows_fill_factor() {
+        let pages = [(1_000, PageState::Cold), (500, PageState::Dirty)];
+        assert_eq!(bars(&pages, PageState::Cold, 0), "M62.0 28v-28h109.0v28z");
+        assert_eq!(bars(&pages, PageState::Dirty, 0), "M172.0 28v-14h109.0v14z");
+        assert_eq!(bars(&pages, PageState::Cached, 0), "");
+    }
+}

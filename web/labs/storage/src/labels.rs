@@ -1,0 +1,83 @@
+//! User-visible text for the storage lab.
+
+use shardlab_lab_storage::fact::EngineView;
+use shardlab_layout::unit;
+
+pub const AMPLIFICATIONS: [(&str, &str); 3] = [
+    ("of writes", "Bytes that went to the disk for each byte that was written"),
+    ("of reads", "Blocks or pages that a read looked into"),
+    ("of space", "Bytes on the disk for each byte that is still of use"),
+];
+
+#[must_use]
+pub fn title(engine: &EngineView) -> String {
+    match engine.name.as_str() {
+        "" => engine.kind.to_owned(),
+        name => format!("{name}: {}", engine.kind),
+    }
+}
+
+/// The CSS class and text of the status line.
+#[must_use]
+pub fn status(engine: &EngineView) -> (&'static str, String) {
+    match (engine.is_up, engine.stalled) {
+        (false, _) => ("fault", "The machine is off".to_owned()),
+        (true, 0) => ("good", "Takes writes".to_owned()),
+        (true, 1) => ("waiting", "Writes stall: a worker waits".to_owned()),
+        (true, some) => ("waiting", format!("Writes stall: {some} workers wait")),
+    }
+}
+
+/// The measured and expected values for an entry of `AMPLIFICATIONS`.
+#[must_use]
+pub fn amplification(engine: &EngineView, index: usize) -> (String, String) {
+    let times = |millionths: i64| format!("{} ×", unit::significant(millionths as f64 / 1e6));
+    let measured = engine.measured[index].map_or_else(|| "–".to_owned(), |it| times(it.millionths));
+    let expected = engine.expected.map(|it| [it.write, it.read, it.space][index]);
+    let expected = expected.map_or_else(
+        || "–".to_owned(),
+        |(low, high)| match low {
+            low if low == high => times(high),
+            0 => format!("up to {}", times(high)),
+            low => format!("{} to {}", unit::significant(low as f64 / 1e6), times(high)),
+        },
+    );
+    (measured, expected)
+}
+
+#[must_use]
+pub fn scaled_width(part: u64, total: u64, width: u32) -> u32 {
+    (part.min(total) * u64::from(width) / total.max(1)) as u32
+}
+
+#[must_use]
+pub fn bytes(count: u64) -> String {
+    unit::bytes(count as f64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_lab_storage::{LAB, view_model};
+    use shardlab_runtime::lab::Registry;
+    use shardlab_ui::player::fact::Session;
+
+    static LABS: Registry = Registry::new(&[&LAB]);
+
+    #[test]
+    fn describes_status_and_amplification() {
+        let mut session =
+            Session::open(LABS, "engine a: lsm tiered, memtable 8kB, 1000 keys, reads 50%\nend 1s");
+        while !session.compute(10_000) {}
+        session.seek(session.end());
+        let engine = view_model::engine(&session, 0).expect("it is there");
+        assert_eq!(title(&engine), "a: LSM, tiered");
+        assert_eq!(status(&engine).1, "Takes writes");
+        let (measured, expected) = amplification(&engine, 0);
+        assert!(measured.ends_with('×') && expected.contains(" to "), "{measured}, {expected}");
+        assert_eq!(
+            (scaled_width(1, 4, 100), scaled_width(9, 4, 100), scaled_width(0, 0, 100)),
+            (25, 100, 0)
+        );
+    }
+}

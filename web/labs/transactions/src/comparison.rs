@@ -1,0 +1,50 @@
+//! The metrics and summary used to compare databases.
+
+use shardlab_layout::answer::join_names;
+use shardlab_layout::beside::{self, ComparedMetric};
+use shardlab_layout::yardstick::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
+
+pub(super) const COMMITS: ComparisonSpec = ComparisonSpec {
+    primary: &[
+        ("throughput", "commits"),
+        ("drift", "lost"),
+        ("abort-rate", "refused"),
+        ("p50", "p50"),
+        ("p99", "p99"),
+        ("wasted", "wasted"),
+    ],
+    curves: [
+        CurveSpec("throughput", "commits", "/s", 1.0),
+        CurveSpec("p99", "p99 latency", "us", 1e6),
+        CurveSpec("abort-rate", "refused tries", "%", 1.0),
+    ],
+    summarize: |input| Some(summarize_commits(input.primary, input.names)),
+    ..REQUEST_COMPARISON
+};
+
+/// Names the highest throughput without lost updates, the highest abort rate, and any database that
+/// lost updates.
+fn summarize_commits(metrics: &[ComparedMetric], names: &[String]) -> String {
+    let cells =
+        |metric: &str| names.iter().zip(beside::find_cells(metrics, metric)).collect::<Vec<_>>();
+    let lost = cells("drift");
+    let loses = |name: &str| lost.iter().any(|(of, cell)| *of == name && cell.value != 0);
+    let throughput = cells("throughput");
+    let correct = throughput.iter().filter(|(name, _)| !loses(name));
+    let best = correct.max_by_key(|(_, cell)| cell.value);
+    let mut sentences = Vec::new();
+    if let Some((name, cell)) = best {
+        sentences.push(format!("The most commits without a loss: {name} with {}.", cell.formatted));
+    }
+    let abort_rates = cells("abort-rate");
+    if let Some((name, cell)) = abort_rates.iter().max_by_key(|(_, cell)| cell.value)
+        && cell.value > 0
+    {
+        sentences.push(format!("The most refusals: {name} with {} of all tries.", cell.formatted));
+    }
+    let losers: Vec<&str> = names.iter().map(String::as_str).filter(|name| loses(name)).collect();
+    if !losers.is_empty() {
+        sentences.push(format!("Updates were lost by {}.", join_names(&losers)));
+    }
+    sentences.join(" ")
+}

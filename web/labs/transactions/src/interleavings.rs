@@ -1,0 +1,167 @@
+//! Explores the interleavings of the sessions' steps, a few per frame, and tallies their outcomes.
+
+use leptos::prelude::*;
+use shardlab_lab_transactions::outcome::{InterleavingOutcome, OutcomeTally};
+use shardlab_lab_transactions::view_model;
+use shardlab_runtime::lab::Registry;
+use shardlab_ui::player::fact::{Interleavings, Session};
+use shardlab_ui::player::{EXECUTION_BUDGET, Player, encode_link};
+use shardlab_ui::views::chart::Tables;
+
+/// Above this count, interleavings are sampled at random.
+const MAX_INTERLEAVINGS: u64 = 1_000;
+const FRAME_BUDGET_MS: f64 = 8.0;
+
+#[derive(Default)]
+struct Exploration {
+    /// The scenario being explored.
+    text: String,
+    completed: u64,
+    limit: u64,
+    total: u64,
+    /// Outcome counts by database title.
+    databases: Vec<(String, OutcomeTally)>,
+    /// Each interleaving's link, and its outcome's CSS class in each database.
+    runs: Vec<(String, Vec<&'static str>)>,
+}
+
+impl Exploration {
+    fn run_next(&mut self, labs: Registry, all: &Interleavings) {
+        let (text, mut classes) = (all.text(self.completed, self.limit < self.total), Vec::new());
+        let mut session = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
+        session.seek(session.end());
+        while !session.compute(10_000) {}
+        // Another cluster in the scenario is too slow to run; the stage already reports that.
+        if session.halted().is_some() {
+            return self.limit = self.completed;
+        }
+        for (at, db) in view_model::databases(&session).iter().enumerate() {
+            if self.databases.len() == at {
+                self.databases.push((super::labels::title(db), OutcomeTally::default()));
+            }
+            let outcome = InterleavingOutcome::new(db);
+            classes.push(outcome_class(&outcome));
+            self.databases[at].1.add(outcome, self.completed);
+        }
+        self.runs.push((format!("#{}", encode_link(&text)), classes));
+        self.completed += 1;
+    }
+}
+
+fn now_ms() -> f64 {
+    window().performance().map_or(0.0, |performance| performance.now())
+}
+
+/// Runs a slice of the interleavings of `text` per frame. Stops when unmounted or restarted with another scenario.
+fn explore(labs: Registry, text: String, all: Interleavings, results: RwSignal<Exploration>) {
+    let deadline = now_ms() + FRAME_BUDGET_MS;
+    let is_pending = |exploration: &Exploration| {
+        exploration.completed < exploration.limit && exploration.text == text
+    };
+    let has_more = results.try_update(|exploration| {
+        while is_pending(exploration) && now_ms() < deadline {
+            exploration.run_next(labs, &all);
+        }
+        is_pending(exploration)
+    });
+    if has_more == Some(true) {
+        request_animation_frame(move || explore(labs, text, all, results));
+    }
+}
+
+#[component]
+pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
+    let labs = player.labs.engines;
+    let results = RwSignal::new(Exploration::default());
+    let text = player.watch_text(|session| session.text().to_owned());
+    let start = move |_| {
+        let text = text.get_untracked();
+        let Some(all) = Interleavings::of(labs, &text) else { return };
+        let total = all.total();
+        results.set(Exploration {
+            text: text.clone(),
+            limit: total.min(MAX_INTERLEAVINGS),
+            total,
+            ..Exploration::default()
+        });
+        explore(labs, text, all, results);
+    };
+    let total =
+        Memo::new(move |_| text.with(|text| Interleavings::of(labs, text).map(|all| all.total())));
+    let label = move || match total.get() {
+        Some(total) if total <= MAX_INTERLEAVINGS => format!("Run all {total} orders of the steps"),
+        _ => format!("Run {MAX_INTERLEAVINGS} orders of the steps"),
+    };
+    let has_results = move || {
+        results.with(|exploration| {
+            exploration.limit > 0 && text.with(|text| *text == exploration.text)
+        })
+    };
+    view! {
+        <section class="sheet interleaving" data-sheet="orders">
+            <Show when=move || total.get().is_some()>
+                <button type="button" class="button small" data-role="orders-start" on:click=start>{label}</button>
+            </Show>
+            <Show when=has_results>
+                <progress
+                    aria-label="Orders run"
+                    max=move || results.with(|exploration| exploration.limit.to_string())
+                    value=move || results.with(|exploration| exploration.completed.to_string())
+                ></progress>
+                <Tables title="Orders">
+                    <table class="metrics" data-role="orders">
+                        <tbody>{move || outcome_rows(labs, &results.read())}</tbody>
+                    </table>
+                </Tables>
+            </Show>
+        </section>
+    }
+}
+
+/// One row per outcome, linked to the first interleaving that produced it.
+fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + use<> {
+    let all = Interleavings::of(labs, &exploration.text);
+    let each = exploration.databases.iter().enumerate().map(|(at, (name, tally))| {
+        let line = |(outcome, count, first): &(InterleavingOutcome, u64, u64)| {
+            let text = all.as_ref().map(|all| all.text(*first, exploration.limit < exploration.total));
+            let href = format!("#{}", encode_link(&text.unwrap_or_default()));
+            let class = outcome_class(outcome);
+            let (label, count) = (outcome.text(), count.to_string());
+            view! { <tr><td class=class><a href=href target="_blank">{label}</a></td><td>{count}</td></tr> }
+        };
+        let name = name.clone();
+        view! {
+            <tr><th scope="rowgroup" colspan="2">{name}</th></tr>
+            {tally.entries.iter().map(line).collect_view()}
+            {(exploration.completed == exploration.limit).then(|| outcome_grid(exploration, at))}
+        }
+    });
+    each.collect_view()
+}
+
+pub(super) fn outcome_class(outcome: &InterleavingOutcome) -> &'static str {
+    match (outcome.is_clean(), outcome.anomalies.is_empty()) {
+        (true, _) => "good",
+        (false, true) => "waiting",
+        (false, false) => "fault",
+    }
+}
+
+/// One cell per interleaving. Collapsed, so that keyboard users can skip the links.
+fn outcome_grid(exploration: &Exploration, database: usize) -> impl IntoView + use<> {
+    let cells = (1_u32..).zip(&exploration.runs).map(|(number, (href, classes))| {
+        let class = classes.get(database).copied().unwrap_or_default();
+        let (sign, outcome) = match class {
+            "good" => ("✓", "all committed"),
+            "fault" => ("✕", "an anomaly"),
+            _ => ("·", "not all committed"),
+        };
+        view! { <a class=class href=href.clone() target="_blank" aria-label=format!("Order {number}: {outcome}")>{sign}</a> }
+    });
+    view! {
+        <tr><td colspan="2"><details>
+            <summary>"Map of the orders"</summary>
+            <div class="order-map" data-role="order-map">{cells.collect_view()}</div>
+        </details></td></tr>
+    }
+}

@@ -1,0 +1,224 @@
+//! User-visible text for step results and checker verdicts.
+
+use shardlab_lab_transactions::fact::{DatabaseView, SessionStepView};
+use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
+use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::verdict::AnomalyFinding;
+use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
+
+#[must_use]
+pub fn title(db: &DatabaseView) -> String {
+    let (product, level) = db.isolation;
+    match db.name.as_str() {
+        "" => format!("{product} {level}"),
+        name => format!("{name}: {product} {level}"),
+    }
+}
+
+/// The CSS class and text of the checker's current verdict.
+#[must_use]
+pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
+    let found: Vec<String> = db.findings.iter().map(AnomalyFinding::text).collect();
+    match (found.is_empty(), db.is_serializable) {
+        (true, _) => match db.clients {
+            Some((clients, committed)) => (
+                "good",
+                format!("Serializable so far: {committed} transactions of {clients} clients"),
+            ),
+            None => ("good", "Serializable so far".to_owned()),
+        },
+        (false, true) => ("waiting", found.join("; ")),
+        (false, false) => ("fault", format!("Not serializable: {}", found.join("; "))),
+    }
+}
+
+/// Lists the sessions that have blocked or been rejected.
+#[must_use]
+pub fn contention_summary(db: &DatabaseView) -> String {
+    let sessions_that = |pick: fn(&SessionStepView) -> bool, verb: &str| {
+        let mut names: Vec<&str> = Vec::new();
+        for step in db.steps.iter().filter(|step| pick(step)) {
+            let name = &*db.sessions[step.session];
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        (!names.is_empty()).then(|| format!("{} {verb}", names.join(" and ")))
+    };
+    let refused = |step: &SessionStepView| match &step.result {
+        StepResult::Failed(
+            StepError::Aborted | StepError::NoTransaction | StepError::AlreadyInTransaction,
+        ) => false,
+        StepResult::Failed(_) => true,
+        _ => false,
+    };
+    let parts = [
+        sessions_that(|step| !step.blocked_by.is_empty(), "waited"),
+        sessions_that(refused, "refused"),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+}
+
+/// The CSS class and text of a step's result.
+#[must_use]
+pub fn step_result(step: &SessionStepView) -> (&'static str, String) {
+    let (class, text) = match &step.result {
+        StepResult::Begun => ("", "begun".to_owned()),
+        StepResult::Rows(rows) => ("", format_rows(rows, &step.step)),
+        StepResult::Changed(0) => ("", "no row".to_owned()),
+        StepResult::Changed(1) => ("", "done".to_owned()),
+        StepResult::Changed(count) => ("", format!("{count} rows")),
+        StepResult::Blocked(other) => ("waiting", format!("waits for {other}")),
+        StepResult::Failed(error) => ("fault", format_error(error)),
+        StepResult::Savepoint => ("", "done".to_owned()),
+        StepResult::Ended(true) => ("good", "committed".to_owned()),
+        StepResult::Ended(false) => ("fault", "taken back".to_owned()),
+    };
+    match &step.result {
+        StepResult::Blocked(_) => (class, text),
+        _ if step.blocked_by.is_empty() => (class, text),
+        _ => (class, format!("waited for {}, then {text}", step.blocked_by.join(", "))),
+    }
+}
+
+/// A point read shows only the value.
+fn format_rows(rows: &[NamedRow], step: &SessionStep) -> String {
+    match (rows, step) {
+        ([], _) => "no row".to_owned(),
+        ([row], SessionStep::Read(RowPredicate::Named(names), _)) if names.len() == 1 => {
+            row.value.to_string()
+        }
+        _ => {
+            let each = rows.iter().map(|row| format!("{} = {}", row.name, row.value));
+            each.collect::<Vec<_>>().join(", ")
+        }
+    }
+}
+
+fn format_error(error: &StepError) -> String {
+    match error {
+        StepError::ConcurrentUpdate(by) => format!("refused: {by} was faster"),
+        StepError::SerializationFailure => "refused: no order would explain this".to_owned(),
+        StepError::Deadlock => "refused: deadlock".to_owned(),
+        StepError::DuplicateKey => "refused: there is such a row".to_owned(),
+        StepError::Locked(by) => format!("refused: {by} holds it"),
+        StepError::NoSavepoint => "no such savepoint".to_owned(),
+        StepError::Aborted => "has failed before".to_owned(),
+        StepError::NoTransaction => "no transaction".to_owned(),
+        StepError::AlreadyInTransaction => "has begun already".to_owned(),
+        StepError::TooManyRows => "too many rows".to_owned(),
+        StepError::UnsupportedLevel => "no such level".to_owned(),
+        StepError::Wounded(by) => format!("refused: wounded by {by}"),
+        StepError::Died(by) => format!("refused: younger than {by}"),
+        StepError::ReadOnly => "refused: read-only".to_owned(),
+        StepError::NoSnapshot => "no such snapshot".to_owned(),
+        StepError::WrongTimestampKind => "not with these timestamps".to_owned(),
+        StepError::ConnectionLost => "connection lost".to_owned(),
+    }
+}
+
+/// Explains why one transaction precedes another.
+#[must_use]
+pub fn dependency(db: &DatabaseView, dependency: &DependencyEdge) -> String {
+    let name = |at: u32| db.transactions.get(at as usize).map_or("?", |it| it.name.as_str());
+    let (from, to, row) = (name(dependency.from), name(dependency.to), &dependency.key);
+    let shown = match dependency.value.as_str() {
+        "" | "null" => row.clone(),
+        value => format!("{row} = {value}"),
+    };
+    match dependency.kind {
+        DependencyKind::WriteWrite => format!("{to} replaced the {row} of {from}"),
+        DependencyKind::WriteRead => format!("{to} read {shown}, which {from} wrote"),
+        DependencyKind::ReadWrite => format!("{from} read {shown}, which {to} replaced"),
+        DependencyKind::PredicateReadWrite => {
+            format!("{from} looked for rows without finding {shown}, which {to} wrote")
+        }
+        DependencyKind::Order => format!("{to} came after {from}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_ui::player::fact::Time;
+
+    fn step(step: SessionStep, result: StepResult, waited: &[&str]) -> SessionStepView {
+        SessionStepView {
+            session: 0,
+            transaction: Some(0),
+            at: Time(0),
+            seq: 0,
+            step,
+            result,
+            blocked_by: waited.iter().map(|name| (*name).into()).collect(),
+            until: Some(0),
+            read: Vec::new(),
+            writes: Vec::new(),
+            examined: Vec::new(),
+            conflict: Default::default(),
+        }
+    }
+
+    #[test]
+    fn single_row_read_shows_only_the_value() {
+        let rows =
+            |names: &[&str]| RowPredicate::Named(names.iter().map(|name| (*name).into()).collect());
+        let row = |name: &str, value| NamedRow { name: name.into(), value };
+        let one =
+            step(SessionStep::Read(rows(&["x"]), None), StepResult::Rows(vec![row("x", 7)]), &[]);
+        assert_eq!(step_result(&one), ("", "7".to_owned()));
+        let two = StepResult::Rows(vec![row("x", 7), row("y", -1)]);
+        assert_eq!(
+            step_result(&step(SessionStep::Read(rows(&["x", "y"]), None), two, &[])).1,
+            "x = 7, y = -1"
+        );
+        let none = step(
+            SessionStep::Read(RowPredicate::Value(3), None),
+            StepResult::Rows(Vec::new()),
+            &[],
+        );
+        assert_eq!(step_result(&none).1, "no row");
+    }
+
+    #[test]
+    fn summary_names_each_session_once() {
+        let begun = step(SessionStep::Begin(None), StepResult::Begun, &[]);
+        let waited = step(SessionStep::Commit, StepResult::Changed(1), &["t2"]);
+        let failed = |error| step(SessionStep::Commit, StepResult::Failed(error), &[]);
+        let steps = vec![begun, waited.clone(), waited, failed(StepError::Deadlock)];
+        let mut db = DatabaseView {
+            name: String::new(),
+            isolation: ("postgres", "serializable"),
+            sessions: vec!["t1".into()],
+            steps,
+            transactions: Vec::new(),
+            rows: Vec::new(),
+            findings: Vec::new(),
+            is_serializable: true,
+            weakest_violated: Vec::new(),
+            conflict: None,
+            clients: None,
+            replicas: Vec::new(),
+            locks: Vec::new(),
+            watermark: None,
+        };
+        assert_eq!(contention_summary(&db), "t1 waited, t1 refused");
+        db.steps = vec![failed(StepError::Aborted)];
+        assert_eq!(contention_summary(&db), "", "it had failed before");
+    }
+
+    #[test]
+    fn blocked_step_names_its_blocker() {
+        let open = step(SessionStep::Commit, StepResult::Blocked("t1".into()), &["t1"]);
+        assert_eq!(step_result(&open), ("waiting", "waits for t1".to_owned()));
+        let done = step(
+            SessionStep::Commit,
+            StepResult::Failed(StepError::ConcurrentUpdate("t1".into())),
+            &["t1"],
+        );
+        assert_eq!(
+            step_result(&done),
+            ("fault", "waited for t1, then refused: t1 was faster".to_owned())
+        );
+    }
+}

@@ -1,0 +1,82 @@
+//! Runs slow SQL statements without a time limit.
+
+#![expect(clippy::disallowed_methods, reason = "statements run on the worker's own machines")]
+
+use std::cell::Cell;
+
+use shardlab::LABS;
+use shardlab::labs::sql::{Process, dry_run};
+use shardlab::session::{ExecutionBudget, Session, Time};
+use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};
+
+use super::{REPORT_INTERVAL_MS, now_ms, respond};
+
+/// Small, so that a statement's result is read before later ones displace it.
+const EVENTS_PER_STEP: u32 = 50;
+
+// `ExecutionBudget` takes a function pointer, which cannot capture this state.
+thread_local! {
+    static ROWS: Cell<u64> = const { Cell::new(0) };
+    static STARTED_MS: Cell<f64> = const { Cell::new(0.0) };
+    static NEXT_REPORT_MS: Cell<f64> = const { Cell::new(0.0) };
+}
+
+/// Reports progress and never times out. The page cancels by terminating the worker.
+static UNLIMITED: ExecutionBudget = ExecutionBudget::new(|rows| {
+    ROWS.set(ROWS.get() + u64::from(rows));
+    if now_ms() >= NEXT_REPORT_MS.get() {
+        report(None);
+    }
+    0
+});
+
+pub(super) fn run(job: &DryRunJob) {
+    let at = Time(job.at_micros);
+    report(Some(match &job.statement {
+        Some(statement) => run_statement(&job.scenario, at, statement),
+        None => run_scenario(&job.scenario, at),
+    }));
+}
+
+/// Runs the statement at every gateway and returns the last result.
+fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
+    let mut session = Session::open(LABS, scenario);
+    session.seek(at);
+    start_progress();
+    let mut last = None;
+    for view in session.views::<Process>() {
+        last = dry_run::run_on_copy(view, (&statement.client, &statement.sql), &UNLIMITED).or(last);
+    }
+    match last {
+        Some(result @ Ok(_)) => Outcome::Succeeded(dry_run::summarize(&result)),
+        Some(result @ Err(_)) => Outcome::Failed(dry_run::summarize(&result)),
+        None => Outcome::NotRun,
+    }
+}
+
+fn run_scenario(scenario: &str, at: Time) -> Outcome {
+    start_progress();
+    let mut session = Session::open_with_budget(LABS, scenario, &UNLIMITED);
+    let (mut summary, mut finished) = (None, false);
+    while !finished {
+        finished = session.compute(EVENTS_PER_STEP);
+        let mut views = session.final_views::<Process>();
+        summary = summary.or_else(|| views.find_map(|view| dry_run::first_result_since(view, at)));
+    }
+    let verdicts = session.verdicts();
+    let held = verdicts.iter().filter(|verdict| verdict.holds == Some(true)).count();
+    Outcome::Scenario { summary, held, total: verdicts.len() }
+}
+
+fn start_progress() {
+    ROWS.set(0);
+    STARTED_MS.set(now_ms());
+    report(None);
+}
+
+fn report(outcome: Option<Outcome>) {
+    let now = now_ms();
+    NEXT_REPORT_MS.set(now + REPORT_INTERVAL_MS);
+    let elapsed_ms = now - STARTED_MS.get();
+    respond::<DryRunJob>(DryRunResponse { rows: ROWS.get(), elapsed_ms, outcome });
+}

@@ -1,0 +1,36 @@
+//! Runs the variants of a scenario.
+
+use shardlab::LABS;
+use shardlab::session::MetricView;
+use shardlab::session::sweep::ParameterSweep;
+use shardlab_worker::parameter_sweep::{
+    Metric, ParameterSweepJob, ParameterSweepResponse, VariantResult, Variants,
+};
+
+use super::{respond, yield_now};
+
+const EVENTS_PER_STEP: u32 = 50_000;
+
+pub(super) async fn run(job: ParameterSweepJob) {
+    let sweep = match job.variants {
+        Variants::Parameter => ParameterSweep::new(LABS, &job.scenario),
+        Variants::Seeds(count) => ParameterSweep::seeds(LABS, &job.scenario, count.into()),
+    };
+    let mut sweep = sweep.with_files(job.files.into_files());
+    respond::<ParameterSweepJob>(ParameterSweepResponse::Total(sweep.len() as u32));
+    while !sweep.is_done() {
+        let Some(variant) = sweep.step(EVENTS_PER_STEP) else { continue };
+        respond::<ParameterSweepJob>(ParameterSweepResponse::Member(VariantResult {
+            value: variant.value,
+            amount: variant.amount.filter(|amount| amount.is_finite()),
+            scenario: variant.text,
+            metrics: variant.metrics.into_iter().map(metric).collect(),
+        }));
+        yield_now().await;
+    }
+    respond::<ParameterSweepJob>(ParameterSweepResponse::Done);
+}
+
+fn metric(view: MetricView) -> Metric {
+    Metric { name: view.name, value: view.value as f64 / 1e6, formatted: view.formatted }
+}

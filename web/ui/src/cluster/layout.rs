@@ -1,0 +1,198 @@
+//! Computes the screen layout of a cluster from its topology.
+
+use std::collections::BTreeMap;
+
+use leptos::prelude::*;
+
+use crate::player::Player;
+use crate::player::fact::Role;
+use shardlab_layout::group;
+use shardlab_layout::place::{self, RingGeometry};
+use shardlab_layout::point::{Point, Rect, ring_angle};
+use shardlab_layout::ring::{self, RingSlice};
+
+/// Depends only on topology and frame size, so ordinary traffic does not recompute it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ClusterLayout {
+    /// Node positions are in the order of `storage`.
+    pub geometry: RingGeometry,
+    /// IDs of storage nodes or replicas.
+    pub storage: Vec<u32>,
+    /// Clients and controllers with a mark of their own.
+    pub inner_nodes: Vec<(u32, Point)>,
+    /// Clients collapsed into one mark.
+    pub client_group: Option<(Vec<u32>, Point)>,
+    /// Owners are indices into `storage`.
+    pub slices: Vec<RingSlice>,
+    /// Token positions per owner.
+    pub tokens: Vec<Vec<u64>>,
+    pub is_replica_group: bool,
+    /// Ring positions at which partitions start.
+    pub boundaries: Vec<u64>,
+    /// Center and radius of each node's mark, by node ID.
+    pub marks: BTreeMap<u32, (Point, f64)>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+struct Topology {
+    storage: Vec<u32>,
+    shares: Vec<u32>,
+    others: Vec<(u32, Role)>,
+    tokens: Vec<(u64, usize)>,
+    partitions: Vec<(usize, u32)>,
+    single_token: bool,
+    is_replica_group: bool,
+}
+
+const TITLE_HEIGHT: f64 = 46.0;
+/// Shorter frames get a one-line title.
+pub const COMPACT_HEIGHT: f64 = 140.0;
+/// More clients than this share one mark.
+const MAX_CLIENT_MARKS: usize = 3;
+
+impl ClusterLayout {
+    pub fn watch(
+        player: Player,
+        cluster: usize,
+        frame: impl Into<Signal<Rect>>,
+        small: bool,
+    ) -> Memo<Self> {
+        let frame = frame.into();
+        let topology = player.watch_snapshot(move |snapshot| {
+            let with_role = |role: Role| {
+                snapshot
+                    .nodes
+                    .iter()
+                    .filter(move |node| node.cluster as usize == cluster && node.role == role)
+            };
+            let is_replica_group = with_role(Role::Replica).next().is_some();
+            let holders = with_role(Role::Storage).chain(with_role(Role::Replica));
+            let storage: Vec<u32> = holders.map(|node| node.id.0).collect();
+            let state = snapshot.clusters.get(cluster);
+            // Tokens of nodes that are not in `storage` are skipped.
+            let indices: BTreeMap<u32, usize> = storage.iter().copied().zip(0..).collect();
+            let index_of = |node: u32| indices.get(&node).copied();
+            let tokens: Vec<(u64, usize)> = state.map_or_else(Vec::new, |state| {
+                let known = state.points.iter();
+                known.filter_map(|point| Some((point.position, index_of(point.node.0)?))).collect()
+            });
+            let partitions: Vec<(usize, u32)> = state.map_or_else(Vec::new, |state| {
+                let known =
+                    state.slot_runs.iter().filter_map(|one| Some((index_of(one.0.0)?, one.1)));
+                known.collect()
+            });
+            let shares = with_role(Role::Storage).map(|node| node.share).collect();
+            let single_token =
+                state.is_some_and(|state| state.vnodes == 1 && !state.points.is_empty());
+            let others = with_role(Role::Controller)
+                .chain(with_role(Role::Client))
+                .map(|node| (node.id.0, node.role))
+                .collect();
+            Topology { storage, shares, others, tokens, partitions, single_token, is_replica_group }
+        });
+        Memo::new(move |_| topology.with(|topology| Self::compute(topology, frame.get(), small)))
+    }
+
+    fn compute(topology: &Topology, frame: Rect, small: bool) -> Self {
+        let slices = match (topology.tokens.is_empty(), topology.partitions.is_empty()) {
+            (true, true) => ring::weighted_slices(&topology.shares),
+            (true, false) => ring::partition_slices(&topology.partitions),
+            _ => ring::token_slices(&topology.tokens),
+        };
+        // On a token ring, the tokens already mark the boundaries.
+        let to_position =
+            |angle: f64| (angle / std::f64::consts::TAU * 18_446_744_073_709_551_616.0) as u64;
+        let boundaries = if topology.partitions.is_empty() || !topology.tokens.is_empty() {
+            Vec::new()
+        } else {
+            slices.iter().map(|slice| to_position(slice.start)).collect()
+        };
+        let title = match small {
+            true => 0.0,
+            false if frame.height < COMPACT_HEIGHT => 22.0,
+            false => TITLE_HEIGHT,
+        };
+        let geometry = if topology.is_replica_group {
+            let (above, _) =
+                group::split_frame(frame, if small { 0 } else { topology.storage.len() });
+            let frame = if small { frame } else { above };
+            group::fit(frame, title, topology.storage.len(), !small, !topology.others.is_empty())
+        } else {
+            let even = || ring::even_angles(topology.storage.len());
+            place::fit(
+                frame,
+                title,
+                &if topology.single_token { token_angles(topology) } else { even() },
+            )
+        };
+        let mut marks: BTreeMap<u32, (Point, f64)> = BTreeMap::new();
+        for (id, spot) in topology.storage.iter().zip(&geometry.nodes) {
+            marks.insert(*id, (spot.at, geometry.node_radius));
+        }
+        let clients: Vec<u32> = topology
+            .others
+            .iter()
+            .filter(|other| other.1 == Role::Client)
+            .map(|other| other.0)
+            .collect();
+        let crowded = clients.len() > MAX_CLIENT_MARKS;
+        let ungrouped: Vec<u32> = topology
+            .others
+            .iter()
+            .filter(|other| other.1 != Role::Client || !crowded)
+            .map(|other| other.0)
+            .collect();
+        let count = ungrouped.len() + usize::from(crowded);
+        let positions = if topology.is_replica_group {
+            let height = (geometry.center.y - geometry.top) * 2.0;
+            group::client_positions(Rect { y: geometry.top, height, ..frame }, 0.0, count)
+        } else {
+            place::inner_positions(geometry.center, geometry.radius, count)
+        };
+        let inner = (geometry.node_radius * 0.72).min(geometry.radius * 0.2);
+        let inner_nodes: Vec<(u32, Point)> =
+            ungrouped.iter().copied().zip(positions.iter().copied()).collect();
+        marks.extend(inner_nodes.iter().map(|(id, at)| (*id, (*at, inner))));
+        let client_group = crowded.then(|| {
+            let at = positions.last().copied().unwrap_or(geometry.center);
+            marks.extend(clients.iter().map(|id| (*id, (at, inner))));
+            (clients, at)
+        });
+        let mut tokens = vec![Vec::new(); topology.storage.len()];
+        for &(position, owner) in &topology.tokens {
+            tokens[owner].push(position);
+        }
+        let (storage, is_replica_group) = (topology.storage.clone(), topology.is_replica_group);
+        Self {
+            geometry,
+            storage,
+            inner_nodes,
+            client_group,
+            slices,
+            tokens,
+            is_replica_group,
+            boundaries,
+            marks,
+        }
+    }
+
+    /// One-based palette index; 0 for a node that is not in `storage`.
+    #[must_use]
+    pub fn hue(&self, id: u32) -> usize {
+        self.storage.iter().position(|one| *one == id).map_or(0, |index| index % ring::HUES + 1)
+    }
+}
+
+/// Places each single-token node at its token.
+fn token_angles(topology: &Topology) -> Vec<f64> {
+    let even = ring::even_angles(topology.storage.len());
+    (0..topology.storage.len())
+        .map(|owner| {
+            topology
+                .tokens
+                .iter()
+                .find(|point| point.1 == owner)
+                .map_or(even[owner], |point| ring_angle(point.0))
+        })
+        .collect()
+}

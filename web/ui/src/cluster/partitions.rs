@@ -1,0 +1,79 @@
+//! Draws network partitions as broken lines between disconnected nodes.
+
+use leptos::prelude::*;
+
+use super::layout::ClusterLayout;
+use crate::player::Player;
+use shardlab_layout::chord::Chord;
+use shardlab_layout::point::format_px;
+
+const MAX_DRAWN_PAIRS: usize = 60;
+
+#[component]
+pub fn PartitionLines(player: Player, plan: Memo<ClusterLayout>) -> impl IntoView {
+    let pairs = Memo::new(move |_| {
+        player.snapshot.with(|snapshot| {
+            plan.with(|plan| {
+                let mut pairs: Vec<(u32, u32, bool)> = Vec::new();
+                for partition in &snapshot.partitions {
+                    let ids = |side: &[_], other: &[_]| -> Vec<u32> {
+                        let _ = other;
+                        side.iter().map(|id: &crate::player::fact::NodeId| id.0).collect()
+                    };
+                    let (mut left, mut right) = (
+                        ids(&partition.left, &partition.right),
+                        ids(&partition.right, &partition.left),
+                    );
+                    if left.is_empty() {
+                        left =
+                            plan.marks.keys().copied().filter(|id| !right.contains(id)).collect();
+                    }
+                    if right.is_empty() {
+                        right =
+                            plan.marks.keys().copied().filter(|id| !left.contains(id)).collect();
+                    }
+                    for &one in &left {
+                        for &other in &right {
+                            if one != other
+                                && plan.marks.contains_key(&one)
+                                && plan.marks.contains_key(&other)
+                            {
+                                pairs.push((one, other, partition.one_way));
+                            }
+                        }
+                    }
+                }
+                pairs.truncate(MAX_DRAWN_PAIRS);
+                pairs
+            })
+        })
+    });
+    view! {
+        <g class="cuts" data-role="cuts" aria-hidden="true">
+            {move || {
+                pairs
+                    .get()
+                    .into_iter()
+                    .filter_map(|(from, to, one_way)| {
+                        plan.with(|plan| {
+                            let (a, b) = (plan.marks.get(&from)?, plan.marks.get(&to)?);
+                            let chord = Chord::between(a.0, a.1 + 6.0, b.0, b.1 + 6.0, 0.0);
+                            let middle = chord.at(0.5);
+                            let rotation = chord.angle_degrees();
+                            Some(
+                                view! {
+                                    <g class="cut" class:one-way=one_way>
+                                        <path class="cut-line" d=chord.path()></path>
+                                        <g transform=format!("translate({},{}) rotate({})", format_px(middle.x), format_px(middle.y), format_px(rotation))>
+                                            <path class="cut-mark" d=if one_way { "M-4 -6L4 0L-4 6M7 -7V7" } else { "M-3 -7V7M3 -7V7" }></path>
+                                        </g>
+                                    </g>
+                                },
+                            )
+                        })
+                    })
+                    .collect_view()
+            }}
+        </g>
+    }
+}

@@ -1,0 +1,378 @@
+//! Playback: the animation frame loop, time-sliced look-ahead, seeking and stepping.
+
+use leptos::prelude::*;
+use leptos_use_raf_fn::{Pausable, UseRafFnOptions, use_raf_fn_with_options};
+use shardlab_runtime::session::Session;
+use std::cell::Cell;
+
+use super::{Player, StageMode, fact, speed};
+use fact::{Duration, Time};
+
+/// Caps the wall-clock time that one frame catches up on.
+const MAX_FRAME_DELTA_MS: f64 = 100.0;
+/// Per-frame budget for simulating ahead of the playhead.
+const LOOKAHEAD_PLAYING_MS: f64 = 5.0;
+/// Larger, because a late frame is not noticeable while paused.
+const LOOKAHEAD_PAUSED_MS: f64 = 12.0;
+/// Applies while nothing can be shown until the work finishes.
+const LOOKAHEAD_BLOCKED_MS: f64 = 24.0;
+const LATE_FRAME_MS: f64 = 25.0;
+/// Per-frame budget for advancing the playhead, checked after each step.
+const ADVANCE_BUDGET_MS: f64 = 24.0;
+const ADVANCE_STEPS: u64 = 8;
+const LOOKAHEAD_BATCH_EVENTS: u32 = 100;
+/// Interval between `run_revision` updates.
+const RUN_REFRESH_MS: f64 = 220.0;
+const REDUCED_MOTION_STEP_MS: f64 = 500.0;
+/// Interval between `throttled_revision` updates during playback.
+const REFRESH_MS: f64 = 120.0;
+
+thread_local! {
+    /// Timestamp of the last frame in which any player looked ahead.
+    static AHEAD: Cell<f64> = const { Cell::new(0.0) };
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Breakpoint {
+    /// Terms that must all occur in the event's line.
+    query: String,
+    /// The query must also equal the event's kind.
+    match_kind: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct FrameState {
+    last_frame_at: Option<f64>,
+    run_refreshed_at: f64,
+    lookahead_done: bool,
+    fractional_micros: f64,
+    refreshed_at: f64,
+    refreshed_seq: u32,
+    /// No refresh has happened since playback started.
+    just_started: bool,
+    text_refreshed_at: f64,
+    /// Another player drives the clock.
+    is_follower: bool,
+    /// Subtracted from the look-ahead budget after late frames.
+    lookahead_backoff_ms: f64,
+    pending_ms: f64,
+}
+
+#[must_use]
+pub fn wall_clock_ms() -> f64 {
+    window().performance().map_or(0.0, |performance| performance.now())
+}
+
+impl Player {
+    /// Starts the frame loop if it is idle. The loop stops itself when it runs out of work.
+    pub fn request_frames(self) {
+        self.frame_state.update_value(|state| state.lookahead_done = false);
+        if self.animating.try_get_untracked() == Some(false) {
+            self.frame_state.update_value(|state| state.last_frame_at = None);
+            self.animating.set(true);
+        }
+    }
+
+    /// Whether a refresh is due: always while paused, otherwise every `REFRESH_MS`. Each refresh
+    /// also re-evaluates `throttled`.
+    pub(crate) fn poll_refresh(self) -> bool {
+        let now = wall_clock_ms();
+        let Some(state) = self.frame_state.try_get_value() else { return false };
+        let (playing, elapsed) = (self.playing.get_untracked(), now - state.refreshed_at);
+        if playing && elapsed <= REFRESH_MS && !state.just_started {
+            return false;
+        }
+        let (seq, nodes) =
+            self.read(|session| (session.seq_after(session.now()), session.node_count()));
+        // There is no history at the start, so estimate the rate from look-ahead.
+        let (events, millis) = if state.just_started {
+            let interval =
+                Duration((REFRESH_MS * 1000.0 * speed::SPEEDS[self.speed.get_untracked()]) as u64);
+            (self.read(|session| session.seq_after(session.now() + interval)) - seq, REFRESH_MS)
+        } else {
+            (seq.saturating_sub(state.refreshed_seq), elapsed.max(1.0))
+        };
+        let rate = f64::from(events) * 1000.0 / millis;
+        let before = self.throttled.get_untracked();
+        let throttled = playing && speed::should_throttle(before, rate, nodes);
+        if throttled != before {
+            self.throttled.set(throttled);
+        }
+        self.frame_state.update_value(|state| {
+            (state.refreshed_at, state.refreshed_seq, state.just_started) = (now, seq, false);
+        });
+        true
+    }
+
+    /// Whether text views are due in throttled mode. They update between stage refreshes, because
+    /// both would not fit in one frame.
+    pub(crate) fn poll_text_refresh(self) -> bool {
+        let (now, Some(state)) = (wall_clock_ms(), self.frame_state.try_get_value()) else {
+            return false;
+        };
+        let is_due = now - state.text_refreshed_at > 2.5 * REFRESH_MS
+            && now - state.refreshed_at > REFRESH_MS / 3.0;
+        if is_due {
+            self.frame_state.update_value(|state| state.text_refreshed_at = now);
+        }
+        is_due
+    }
+
+    /// Calls [`Self::frame`] on every animation frame while `animating` is set.
+    pub(super) fn drive_frames(self) {
+        let options = UseRafFnOptions::default().immediate(false);
+        let Pausable { pause, resume, .. } =
+            use_raf_fn_with_options(move |frame| self.frame(frame.timestamp), options);
+        // Pausing inside the callback would leave a frame requested, and resuming would then start a second loop.
+        Effect::new(move || if self.animating.get() { resume() } else { pause() });
+    }
+
+    fn frame(self, at: f64) {
+        let Some(mut state) = self.frame_state.try_get_value() else { return };
+        let elapsed =
+            state.last_frame_at.map_or(16.0, |last| (at - last).clamp(0.0, MAX_FRAME_DELTA_MS));
+        state.last_frame_at = Some(at);
+        let playing = self.playing.get_untracked() && !state.is_follower;
+        let reduced_motion = self.reduced_motion.get_untracked();
+        state.pending_ms += elapsed;
+        // With reduced motion, advance in discrete steps.
+        if playing && (!reduced_motion || state.pending_ms >= REDUCED_MOTION_STEP_MS) {
+            let micros = state.pending_ms * 1000.0 * speed::SPEEDS[self.speed.get_untracked()]
+                + state.fractional_micros;
+            state.pending_ms = 0.0;
+            state.fractional_micros = micros.fract();
+            self.advance(micros as u64);
+        } else if !playing {
+            state.pending_ms = 0.0;
+        }
+        // In the results view, finishing the run matters more than frame rate.
+        let animated = self.stage_mode.get_untracked() != StageMode::Results;
+        let late = elapsed > LATE_FRAME_MS && animated && self.throttled.get_untracked();
+        state.lookahead_backoff_ms = (state.lookahead_backoff_ms + if late { 2.0 } else { -0.05 })
+            .clamp(0.0, LOOKAHEAD_PLAYING_MS - 1.0);
+        // Only one player on the page looks ahead per frame.
+        if !state.lookahead_done && AHEAD.replace(at) < at {
+            let advancing = self.playing.get_untracked();
+            state.lookahead_done = self.look_ahead(if advancing {
+                LOOKAHEAD_PLAYING_MS - state.lookahead_backoff_ms
+            } else {
+                LOOKAHEAD_PAUSED_MS
+            });
+            if at - state.run_refreshed_at > RUN_REFRESH_MS || state.lookahead_done {
+                state.run_refreshed_at = at;
+                self.notify_run_changed();
+            }
+        }
+        let has_work = self.playing.get_untracked() || !state.lookahead_done;
+        self.frame_state.update_value(|stored| {
+            stored.last_frame_at = state.last_frame_at;
+            stored.run_refreshed_at = state.run_refreshed_at;
+            stored.lookahead_done = state.lookahead_done;
+            stored.fractional_micros = state.fractional_micros;
+            stored.lookahead_backoff_ms = state.lookahead_backoff_ms;
+            stored.pending_ms = state.pending_ms;
+        });
+        if !has_work {
+            self.animating.set(false);
+        }
+    }
+
+    /// Simulates ahead for about `millis`; returns true once the whole run is computed. Usually
+    /// leaves the current state, and so its views, untouched.
+    fn look_ahead(self, millis: f64) -> bool {
+        let busy = self.read(Session::has_pending_work);
+        let end = wall_clock_ms() + if busy { LOOKAHEAD_BLOCKED_MS } else { millis };
+        let mut done = false;
+        self.change_untracked(|session| {
+            while !done && wall_clock_ms() < end {
+                done = session.compute(LOOKAHEAD_BATCH_EVENTS);
+            }
+        });
+        if busy || self.read(Session::halted) != self.halted.get_untracked() {
+            // Render in a separate task: drawing a large cluster costs as much as computing it.
+            let wake = move || {
+                if self.frame_state.try_get_value().is_some() {
+                    self.sync_signals();
+                }
+            };
+            set_timeout(wake, std::time::Duration::ZERO);
+        }
+        done
+    }
+
+    pub(super) fn sync_progress(self) {
+        let progress =
+            self.read(|session| session.startup_progress().or_else(|| session.seek_progress()));
+        if self.progress.get_untracked() != progress {
+            self.progress.set(progress);
+        }
+        let halted = self.read(Session::halted);
+        if self.halted.get_untracked() != halted {
+            self.halted.set(halted);
+        }
+    }
+
+    /// Advances by `micros` or until the frame budget is spent, so a heavy run slows down instead
+    /// of blocking the page. Pauses at the end, a halt or the breakpoint.
+    fn advance(self, micros: u64) {
+        let before = self.clock.get_untracked();
+        let deadline = wall_clock_ms() + ADVANCE_BUDGET_MS;
+        let (now, end) = self.change(|session| {
+            let mut remaining = micros;
+            while remaining > 0 {
+                let step = (micros / ADVANCE_STEPS).max(1).min(remaining);
+                session.advance(Duration(step));
+                remaining = if wall_clock_ms() < deadline { remaining - step } else { 0 };
+            }
+            (session.now().0, session.end().0)
+        });
+        if let Some(breakpoint) = self.breakpoint.get_untracked()
+            && let Some((at, seq)) = self.find_breakpoint(&breakpoint, before, now)
+        {
+            self.breakpoint.set(None);
+            self.playing.set(false);
+            self.seek(at);
+            self.selection.set(vec![super::SelectedItem::Event(seq)]);
+            return;
+        }
+        if now >= end {
+            if let Some(breakpoint) = self.breakpoint.get_untracked() {
+                self.missed_breakpoint.set(Some(breakpoint.query));
+            }
+            self.breakpoint.set(None);
+            self.pause();
+        } else if self.read(Session::is_at_halt) {
+            self.pause();
+        }
+    }
+
+    /// Time and sequence number of the first matching event in `(from, to]`.
+    fn find_breakpoint(
+        self,
+        Breakpoint { query, match_kind }: &Breakpoint,
+        from: u64,
+        to: u64,
+    ) -> Option<(u64, u32)> {
+        let terms: Vec<String> =
+            query.to_ascii_lowercase().split_whitespace().map(str::to_owned).collect();
+        self.read(|session| {
+            let mut seq = session.seq_after(Time(from));
+            loop {
+                let events = session.events(seq, 512);
+                let last = events.last()?.seq;
+                for event in events {
+                    if event.at.0 > to {
+                        return None;
+                    }
+                    let line = format!("{} {} {}", event.node_name, event.kind, event.text)
+                        .to_ascii_lowercase();
+                    let kind_matches = !match_kind || event.kind == query;
+                    if kind_matches && terms.iter().all(|word| line.contains(word.as_str())) {
+                        return Some((event.at.0, event.seq));
+                    }
+                }
+                seq = last + 1;
+            }
+        })
+    }
+
+    /// Starts playback, rewinding first if the run has ended.
+    pub fn play(self) {
+        if self.read(|session| session.now() >= session.end()) {
+            self.seek(0);
+        }
+        self.frame_state.update_value(|state| state.just_started = true);
+        self.playing.set(true);
+        self.request_frames();
+    }
+
+    pub fn play_if_ready(self) {
+        if !self.frame_state.get_value().is_follower && !self.read(Session::has_pending_work) {
+            self.play();
+        }
+    }
+
+    pub fn pause(self) {
+        self.playing.set(false);
+        // Bring throttled views up to date.
+        self.sync_signals();
+    }
+
+    pub fn toggle(self) {
+        if self.playing.get_untracked() { self.pause() } else { self.play() }
+    }
+
+    /// Clamps to the end of the run.
+    pub fn seek(self, micros: u64) {
+        self.change(|session| {
+            let end = session.end();
+            session.seek(Time(micros.min(end.0)));
+        });
+        self.request_frames();
+    }
+
+    /// Synchronizes with `leader`, advancing rather than seeking where possible.
+    pub fn follow(self, leader: Self) {
+        let (micros, playing) = (leader.clock.get(), leader.playing.get());
+        self.halted.track();
+        self.frame_state.update_value(|state| state.is_follower = true);
+        if self.playing.get_untracked() != playing {
+            self.playing.set(playing);
+            self.sync_signals();
+        }
+        let now = self.clock.get_untracked();
+        let busy = self.read(Session::has_pending_work);
+        if micros == now && !busy {
+            return;
+        }
+        self.change(|session| {
+            if micros > now && !busy {
+                session.advance(Duration(micros - now));
+            } else {
+                session.seek(Time(micros));
+            }
+        });
+        if self.read(Session::has_pending_work) {
+            self.request_frames();
+        }
+    }
+
+    pub fn step_event(self) {
+        self.step(Session::step_event);
+    }
+
+    /// Steps to the next send or delivery.
+    pub fn step_message(self) {
+        self.step(Session::step_message);
+    }
+
+    pub fn step_back(self) {
+        self.step(Session::step_back);
+    }
+
+    fn step<T>(self, step: impl FnOnce(&mut Session) -> T) {
+        self.pause();
+        self.change(|session| {
+            step(session);
+        });
+        self.request_frames();
+    }
+
+    /// Plays until an event's line contains every term of `query`. A query listed in `kinds` must
+    /// equal the event's kind.
+    pub fn run_until(self, query: &str, kinds: &[&str]) {
+        let query = query.trim();
+        if query.is_empty() {
+            return;
+        }
+        self.breakpoint
+            .set(Some(Breakpoint { query: query.to_owned(), match_kind: kinds.contains(&query) }));
+        self.play();
+    }
+
+    pub fn adjust_speed(self, steps: isize) {
+        let next =
+            self.speed.get_untracked().saturating_add_signed(steps).min(speed::SPEEDS.len() - 1);
+        self.speed.set(next);
+    }
+}

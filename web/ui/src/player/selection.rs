@@ -1,0 +1,96 @@
+//! The user's selection and its URL encoding.
+
+use leptos::prelude::*;
+
+use super::Player;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SelectedItem {
+    Node(String),
+    /// Source and destination node names.
+    Link(String, String),
+    /// Node name and log index.
+    LogEntry(String, u64),
+    /// An in-flight message, by the sequence number of its send event.
+    Message(u32),
+    /// A trace event, by sequence number.
+    Event(u32),
+}
+
+impl SelectedItem {
+    /// URL form: `n3` (node), `n1~n2` (link), `n1@7` (log entry), `!12` (message) or `.12` (event).
+    #[must_use]
+    pub fn encode(&self) -> String {
+        match self {
+            Self::Node(name) => name.clone(),
+            Self::Link(from, to) => format!("{from}~{to}"),
+            Self::LogEntry(name, index) => format!("{name}@{index}"),
+            Self::Message(seq) => format!("!{seq}"),
+            Self::Event(seq) => format!(".{seq}"),
+        }
+    }
+
+    #[must_use]
+    pub fn decode(text: &str) -> Option<Self> {
+        if let Some(seq) = text.strip_prefix('!') {
+            return seq.parse().ok().map(Self::Message);
+        }
+        if let Some(seq) = text.strip_prefix('.') {
+            return seq.parse().ok().map(Self::Event);
+        }
+        if let Some((name, index)) = text.split_once('@') {
+            return index.parse().ok().map(|index| Self::LogEntry(name.to_owned(), index));
+        }
+        if let Some((from, to)) = text.split_once('~') {
+            return Some(Self::Link(from.to_owned(), to.to_owned()));
+        }
+        (!text.is_empty()).then(|| Self::Node(text.to_owned()))
+    }
+}
+
+impl Player {
+    /// Toggles `item`. With `extend`, the first selected item is kept for comparison.
+    pub fn select(self, item: SelectedItem, extend: bool) {
+        self.selection.update(|selection| {
+            if let Some(index) = selection.iter().position(|selected| *selected == item) {
+                selection.remove(index);
+            } else if extend && !selection.is_empty() {
+                selection.truncate(1);
+                selection.push(item);
+            } else {
+                *selection = vec![item];
+            }
+        });
+    }
+
+    pub fn clear_selection(self) {
+        if !self.selection.with_untracked(Vec::is_empty) {
+            self.selection.set(Vec::new());
+        }
+    }
+
+    #[must_use]
+    pub fn is_selected(self, item: &SelectedItem) -> bool {
+        self.selection.with(|selection| selection.contains(item))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::SelectedItem;
+
+    #[test]
+    fn encoding_round_trips() {
+        for selected in [
+            SelectedItem::Node("a.n3".to_owned()),
+            SelectedItem::Link("n1".to_owned(), "n2".to_owned()),
+            SelectedItem::LogEntry("a.n1".to_owned(), 7),
+            SelectedItem::Message(7),
+            SelectedItem::Event(12),
+        ] {
+            assert_eq!(SelectedItem::decode(&selected.encode()), Some(selected));
+        }
+        assert_eq!(SelectedItem::decode(""), None);
+        assert_eq!(SelectedItem::decode("!x"), None);
+    }
+}

@@ -1,0 +1,107 @@
+//! Labels and descriptions of nodes and messages.
+
+use crate::player::fact::{InFlightMessageView, MemberStatus, NodeSnapshot, PowerState, Role};
+use shardlab_layout::unit;
+
+#[must_use]
+pub fn status_label(node: &NodeSnapshot) -> &'static str {
+    match (node.power, node.member_status, node.role) {
+        (PowerState::Down, ..) => "crashed",
+        (PowerState::Paused, ..) => "paused",
+        (PowerState::Up, MemberStatus::Serving, _) => "serving",
+        (PowerState::Up, MemberStatus::Joining, _) => "joining",
+        (PowerState::Up, MemberStatus::Leaving, _) => "leaving",
+        (PowerState::Up, MemberStatus::Behind, _) => "catching up",
+        (PowerState::Up, MemberStatus::Suspected, _) => "suspected",
+        (PowerState::Up, MemberStatus::NonMember, Role::Storage) => "off the map",
+        (PowerState::Up, MemberStatus::NonMember, _) => "running",
+    }
+}
+
+#[must_use]
+pub fn is_serving(node: &NodeSnapshot) -> bool {
+    node.power == PowerState::Up && node.member_status == MemberStatus::Serving
+}
+
+#[must_use]
+pub fn status_class(node: &NodeSnapshot) -> &'static str {
+    match (node.power, node.member_status) {
+        (PowerState::Down, _) => "fault",
+        (PowerState::Paused, _) | (PowerState::Up, MemberStatus::Suspected) => "waiting",
+        (PowerState::Up, MemberStatus::Joining | MemberStatus::Leaving | MemberStatus::Behind) => {
+            "moved"
+        }
+        (PowerState::Up, MemberStatus::Serving) => "good",
+        (PowerState::Up, MemberStatus::NonMember) => "rest",
+    }
+}
+
+/// Conveys the status without relying on color.
+#[must_use]
+pub fn status_symbol(node: &NodeSnapshot) -> &'static str {
+    match (node.power, node.member_status) {
+        (PowerState::Down, _) => "×",
+        (PowerState::Paused, _) => "‖",
+        (PowerState::Up, MemberStatus::Joining) => "+",
+        (PowerState::Up, MemberStatus::Leaving) => "−",
+        (PowerState::Up, MemberStatus::Behind) => "↻",
+        (PowerState::Up, MemberStatus::Suspected) => "?",
+        (PowerState::Up, _) if !node.fault_labels.is_empty() => "!",
+        (PowerState::Up, MemberStatus::Serving | MemberStatus::NonMember) => "",
+    }
+}
+
+/// The node's active faults, each preceded by a comma.
+#[must_use]
+pub fn fault_suffix(node: &NodeSnapshot) -> String {
+    node.fault_labels.iter().flat_map(|fault| [", ", fault]).collect()
+}
+
+/// A description for screen readers and tooltips.
+#[must_use]
+pub fn describe_node(node: &NodeSnapshot) -> String {
+    let summary = match node.role {
+        // A node that hosts replica groups has no keys or ownership of its own.
+        Role::Storage if node.keys == 0 && node.share == 0 => {
+            format!("{}, {}", node.name, status_label(node))
+        }
+        Role::Storage => format!(
+            "{}, {}, {} keys, {} of the map",
+            node.name,
+            status_label(node),
+            unit::count(node.keys as f64),
+            unit::percent(f64::from(node.share) / 1e6)
+        ),
+        Role::Controller => format!("{}, {}", node.name, status_label(node)),
+        Role::IdGenerator => format!("{}, maker of ids, {}", node.name, status_label(node)),
+        Role::Client => format!("{}, client, {}", node.name, status_label(node)),
+        Role::Analyzer => format!("{}, placement analysis", node.name),
+        Role::Replica => format!("{}, replica, {}", node.name, status_label(node)),
+    };
+    let load = node.queue.map(|queue| {
+        format!(", busy {}, {queue} messages in line", unit::percent(f64::from(node.busy) / 1e6))
+    });
+    summary + &fault_suffix(node) + &load.unwrap_or_default()
+}
+
+/// Strips the cluster prefix: `a.n3` becomes `n3`.
+#[must_use]
+pub fn short_name(name: &str) -> &str {
+    name.rsplit('.').next().unwrap_or(name)
+}
+
+#[must_use]
+pub fn flight(flight: &InFlightMessageView, from: &str, to: &str) -> String {
+    format!("{} from {from} to {to}, {}", flight.text, unit::bytes(f64::from(flight.bytes)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn short_name_strips_cluster_prefix() {
+        assert_eq!(short_name("a.n3"), "n3");
+        assert_eq!(short_name("n3"), "n3");
+    }
+}

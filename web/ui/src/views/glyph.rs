@@ -1,0 +1,38 @@
+//! Message glyphs, shared by the stage and the legend.
+
+use crate::player::fact::MessageClass;
+use shardlab_layout::point::format_px;
+
+/// An SVG path centered on the origin: arrowhead for a request, circle for a reply, square for
+/// data, diamond for control, triangle for a vote request, tick or dash for a vote, double square
+/// for a snapshot, and dot for a heartbeat or acknowledgement.
+#[must_use]
+pub fn glyph_path(form: MessageClass, radius: f64) -> String {
+    let r = format_px(radius);
+    match form {
+        MessageClass::Data => format!("M-{r} -{r}H{r}V{r}H-{r}Z"),
+        MessageClass::Control => format!("M0 -{r}L{r} 0L0 {r}L-{r} 0Z"),
+        MessageClass::Election => {
+            let (a, b) = (format_px(radius * 1.5), format_px(radius * 1.1));
+            format!("M0 -{a}L{a} {b}H-{a}Z")
+        }
+        MessageClass::Accept | MessageClass::Reject => {
+            let (a, b) = (format_px(radius * 1.3), format_px(radius * 0.5));
+            if form == MessageClass::Accept {
+                format!("M-{a} 0L-{b} {a}L{a} -{a}L-{b} {b}Z")
+            } else {
+                format!("M-{a} -{b}H{a}V{b}H-{a}Z")
+            }
+        }
+        MessageClass::Bulk => {
+            let a = format_px(radius * 1.4);
+            format!("M-{a} -{a}H{a}V{a}H-{a}ZM-{r} -{r}V{r}H{r}V-{r}Z")
+        }
+        MessageClass::Heartbeat | MessageClass::Ack => {
+            let r = format_px(radius * 0.62);
+            format!("M-{r} 0A{r} {r} 0 1 1 {r} 0A{r} {r} 0 1 1 -{r} 0Z")
+        }
+        MessageClass::Request => format!("M-{r} -{r}L{} 0L-{r} {r}Z", format_px(radius * 1.3)),
+        MessageClass::Response => format!("M-{r} 0A{r} {r} 0 1 1 {r} 0A{r} {r} 0 1 1 -{r} 0Z"),
+    }
+}

@@ -1,0 +1,199 @@
+//! The syntax-highlighted layer under the text area, with end-of-line diagnostics.
+
+use leptos::html;
+use leptos::prelude::*;
+use std::collections::HashMap;
+use std::sync::Arc;
+
+/// A CSS class for the byte range `start..end`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HighlightSpan {
+    pub start: usize,
+    pub end: usize,
+    pub class: &'static str,
+}
+
+/// An error or warning for the byte range `start..end`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EditorDiagnostic {
+    /// One-based.
+    pub line: usize,
+    pub start: usize,
+    pub end: usize,
+    pub message: String,
+    /// Suggested replacement.
+    pub fix: Option<String>,
+    /// The statement still runs.
+    pub is_warning: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Segment {
+    text: String,
+    class: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Line {
+    segments: Vec<Segment>,
+    /// The message and whether it is a warning.
+    diagnostic: Option<(String, bool)>,
+}
+
+/// Splits text into styled segments, ignoring span edges that are not valid offsets.
+fn highlight_lines(
+    text: &str,
+    spans: &[HighlightSpan],
+    problems: &[EditorDiagnostic],
+) -> Vec<Arc<Line>> {
+    let mut result = Vec::new();
+    let (mut start, mut at) = (0, 0);
+    for (index, line) in text.split('\n').enumerate() {
+        let end = start + line.len();
+        let line_diagnostics: Vec<&EditorDiagnostic> =
+            problems.iter().filter(|it| it.line == index + 1).collect();
+        while spans.get(at).is_some_and(|it| it.end <= start) {
+            at += 1;
+        }
+        let line_spans = spans[at..].iter().take_while(|it| it.start < end);
+        let line_spans: Vec<&HighlightSpan> = line_spans.collect();
+        let span_edges = line_spans.iter().flat_map(|it| [it.start, it.end]);
+        let diagnostic_edges = line_diagnostics.iter().flat_map(|it| [it.start, it.end]);
+        let mut edges = vec![start, end];
+        for edge in span_edges.chain(diagnostic_edges) {
+            if (start..end).contains(&edge)
+                && text.is_char_boundary(edge)
+                && let Err(position) = edges.binary_search(&edge)
+            {
+                edges.insert(position, edge);
+            }
+        }
+        let pairs = edges.windows(2).map(|pair| (pair[0], pair[1]));
+        let segments = pairs.filter(|(start, end)| start < end).map(|(start, end)| {
+            let highlight = line_spans.iter().find(|it| it.start <= start && start < it.end);
+            let mut class = highlight.map_or("", |it| it.class).to_owned();
+            if line_diagnostics
+                .iter()
+                .any(|it| it.start <= start && end <= it.end.max(it.start + 1))
+            {
+                class.push_str(" wrong");
+            }
+            Segment { text: text[start..end].to_owned(), class }
+        });
+        let diagnostic = line_diagnostics.first().map(|it| (it.message.clone(), it.is_warning));
+        result.push(Arc::new(Line { segments: segments.collect(), diagnostic }));
+        start = end + 1;
+    }
+    result
+}
+
+#[component]
+pub fn HighlightedText(
+    draft: RwSignal<String>,
+    stretches: Callback<String, Vec<HighlightSpan>>,
+    problems: Signal<Vec<EditorDiagnostic>>,
+    /// One-based line to mark as current.
+    current: Signal<Option<usize>>,
+) -> impl IntoView {
+    let node = NodeRef::<html::Pre>::new();
+    let highlighted = Memo::new(move |_| {
+        let text = draft.get();
+        let marks = stretches.run(text.clone());
+        problems.with(|problems| highlight_lines(&text, &marks, problems))
+    });
+    // Move the class directly, rather than have thousands of lines track `current`.
+    Effect::new(move || {
+        highlighted.with(|_| ());
+        let Some(print) = node.get() else { return };
+        let position = current.get().and_then(|line| u32::try_from(line.checked_sub(1)?).ok());
+        let element = position.and_then(|position| print.children().item(position));
+        if let Ok(Some(before)) = print.query_selector(".current") {
+            let _ = before.class_list().remove_1("current");
+        }
+        if let Some(element) = element {
+            let _ = element.class_list().add_1("current");
+        }
+    });
+    view! {
+        <pre class="editor-print" aria-hidden="true" node_ref=node>
+            <For each=move || numbered(highlighted.get()) key=Clone::clone let((line, _))>
+                {render_line(&line)}
+            </For>
+        </pre>
+    }
+}
+
+/// Pairs each line with its occurrence number, so that identical lines have distinct keys.
+fn numbered(lines: Vec<Arc<Line>>) -> Vec<(Arc<Line>, usize)> {
+    let mut counts = HashMap::new();
+    let number = |line: Arc<Line>| {
+        let count = counts.entry(line.clone()).or_insert(0);
+        *count += 1;
+        (line, *count)
+    };
+    lines.into_iter().map(number).collect()
+}
+
+fn render_line(line: &Line) -> impl IntoView + use<> {
+    let class = match &line.diagnostic {
+        Some((_, true)) => "editor-line mild",
+        Some((_, false)) => "editor-line bad",
+        None => "editor-line",
+    };
+    let segments = line.segments.iter().cloned();
+    let segments =
+        segments.map(|segment| view! { <span class=segment.class>{segment.text}</span> });
+    let segments = segments.collect_view();
+    let diagnostic = line.diagnostic.clone();
+    let diagnostic = diagnostic.map(|(text, _)| view! { <span class="editor-said">{text}</span> });
+    view! { <div class=class>{segments}{diagnostic}</div> }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn highlight(start: usize, end: usize, class: &'static str) -> HighlightSpan {
+        HighlightSpan { start, end, class }
+    }
+
+    #[test]
+    fn splits_lines_into_segments() {
+        let result = highlight_lines(
+            "at 1s\ncrash",
+            &[highlight(0, 2, "when"), highlight(6, 11, "verb")],
+            &[],
+        );
+        assert_eq!(result.len(), 2);
+        assert_eq!(
+            result[0].segments[0],
+            Segment { text: "at".to_owned(), class: "when".to_owned() }
+        );
+        assert_eq!(result[1].segments[0].class, "verb");
+    }
+
+    #[test]
+    fn attaches_diagnostic_to_its_line() {
+        let message = "no such word".to_owned();
+        let problem =
+            EditorDiagnostic { line: 2, start: 6, end: 10, message, fix: None, is_warning: false };
+        let result = highlight_lines("at 1s\n\u{63}rsh n1\n", &[], &[problem]);
+        assert_eq!(result.len(), 3);
+        assert_eq!(
+            result[1].segments[0],
+            Segment { text: "crsh".to_owned(), class: " wrong".to_owned() }
+        );
+        assert_eq!(result[1].segments[1].class, "");
+        assert!(
+            result[1].diagnostic.is_some()
+                && result[0].diagnostic.is_none()
+                && result[2].segments.is_empty()
+        );
+    }
+
+    #[test]
+    fn tolerates_out_of_range_spans() {
+        assert_eq!(highlight_lines("é", &[highlight(1, 99, "verb")], &[]).len(), 1);
+        assert_eq!(highlight_lines("", &[], &[]).len(), 1);
+    }
+}

@@ -1,0 +1,32 @@
+//! An ARIA live region that narrates the run.
+
+use leptos::prelude::*;
+use std::time::Duration;
+
+/// Throttles announcements over two seconds, keeping only the latest.
+#[component]
+pub fn LiveRegion(#[prop(into)] said: Signal<String>) -> impl IntoView {
+    let announced = RwSignal::new(String::new());
+    let cooling_down = StoredValue::new(false);
+    Effect::new(move || {
+        let message = said.get();
+        if message.is_empty() || cooling_down.get_value() {
+            return;
+        }
+        cooling_down.set_value(true);
+        announced.set(message);
+        set_timeout(
+            move || {
+                cooling_down.try_set_value(false);
+                if let (Some(newest), Some(previous)) =
+                    (said.try_get_untracked(), announced.try_get_untracked())
+                    && newest != previous
+                {
+                    announced.set(newest);
+                }
+            },
+            Duration::from_millis(2000),
+        );
+    });
+    view! { <div class="hidden-words" role="log" aria-live="polite" data-role="narration">{move || announced.get()}</div> }
+}

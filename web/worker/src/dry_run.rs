@@ -1,0 +1,63 @@
+//! Messages for dry runs of SQL statements that would block the page.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Job, Request};
+
+/// Runs a statement on a copy of the shards, or a whole scenario that contains a slow one.
+#[derive(Serialize, Deserialize)]
+pub struct DryRunJob {
+    /// The scenario source.
+    pub scenario: String,
+    /// The simulated time of the slow statement.
+    pub at_micros: u64,
+    /// The statement, unless it is already part of the scenario.
+    pub statement: Option<Statement>,
+}
+
+impl Job for DryRunJob {
+    type Response = DryRunResponse;
+
+    fn into_request(self) -> Request {
+        Request::Rehearsal(self)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct DryRunResponse {
+    /// The number of rows processed so far.
+    pub rows: u64,
+    /// Wall-clock time since execution began.
+    pub elapsed_ms: f64,
+    /// The result. Only the last response has it.
+    pub outcome: Option<Outcome>,
+}
+
+/// SQL entered at the prompt.
+#[derive(Serialize, Deserialize)]
+pub struct Statement {
+    /// The client in whose session it runs.
+    pub client: String,
+    /// The SQL source.
+    pub sql: String,
+}
+
+/// The result of a dry run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// The statement succeeded with this one-line summary.
+    Succeeded(String),
+    /// The statement failed with this message.
+    Failed(String),
+    /// No gateway could run the statement.
+    NotRun,
+    /// The whole scenario ran.
+    Scenario {
+        /// The result of the first statement that ended at or after the requested time.
+        summary: Option<String>,
+        /// The number of expectations that held.
+        held: usize,
+        /// The number of expectations.
+        total: usize,
+    },
+}
