@@ -8,7 +8,7 @@
 //!
 //! let text = "raft 3 nodes\nat 1s c1: put x 1\nat 2s crash leader\nend 4s\nexpect durable";
 //! let mut session = Session::open(LABS, text);
-//! session.run_through();
+//! session.run_to_end();
 //! assert!(session.diagnostics().is_empty());
 //! assert!(session.event_count() > 0);
 //! ```

@@ -4,6 +4,7 @@
 
 mod conformance;
 mod cross_lab;
+mod docs;
 mod fuzz;
 mod gallery;
 mod golden;

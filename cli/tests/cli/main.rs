@@ -4,6 +4,7 @@ mod deploy;
 mod errors;
 mod histories;
 mod maelstrom;
+mod reference;
 mod tables;
 mod vectors;
 

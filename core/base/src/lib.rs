@@ -2,6 +2,17 @@
 //!
 //! **Invariant:** results are identical across runs and platforms. They never depend on the host's
 //! clock, entropy or floating-point library.
+//!
+//! # Example
+//!
+//! The same seed and stream give the same random numbers:
+//!
+//! ```
+//! use shardlab_base::Rng;
+//!
+//! let (mut original, mut replay) = (Rng::derive(42, 0), Rng::derive(42, 0));
+//! assert_eq!(original.next_u64(), replay.next_u64());
+//! ```
 #![no_std]
 
 extern crate alloc;

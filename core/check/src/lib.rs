@@ -3,6 +3,26 @@
 //!
 //! Invariant: checkers only observe. A violation is returned as data and never stops a run. Every
 //! checker has a test with a history that it must reject.
+//!
+//! # Example
+//!
+//! A read that misses a completed write is not linearizable:
+//!
+//! ```
+//! use shardlab_check::{ABSENT, HistoryRecorder, Input, Output};
+//! use shardlab_check::{Budget, LinearizabilityChecker, ModelKind, Verdict};
+//!
+//! let mut recorder = HistoryRecorder::new(None);
+//! let (key, value) = (recorder.intern("x"), recorder.intern("1"));
+//! recorder.call("writer", key, Input::Put(value), 1).unwrap();
+//! recorder.complete("writer", Output::Done, 2).unwrap();
+//! recorder.call("reader", key, Input::Get, 3).unwrap();
+//! recorder.complete("reader", Output::Found(ABSENT), 4).unwrap();
+//!
+//! let history = recorder.into_history().into();
+//! let checker = LinearizabilityChecker::new(history, ModelKind::Register, Budget::default());
+//! assert_eq!(checker.unwrap().decide(), Verdict::NotLinearizable);
+//! ```
 #![no_std]
 
 extern crate alloc;

@@ -9,6 +9,17 @@
 //! `LeafPages` measures the cost of inserting IDs into a B+-tree.
 //!
 //! Not modeled: IDs under 64 bits and the tree's inner nodes.
+//!
+//! # Example
+//!
+//! Identifying the scheme of an ID:
+//!
+//! ```
+//! use shardlab_ids::{IdScheme, decode};
+//!
+//! let candidates = decode("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
+//! assert_eq!(candidates[0].kind, Some(IdScheme::Ulid));
+//! ```
 #![no_std]
 
 extern crate alloc;

@@ -13,6 +13,24 @@
 //!
 //! Invariant: the engine is deterministic. The same statements in the same order give the same
 //! results.
+//!
+//! # Example
+//!
+//! Read committed prevents dirty reads:
+//!
+//! ```
+//! use shardlab_isolation::{Assignment, Engine, Filter, IsolationLevel, Statement};
+//!
+//! let mut engine = Engine::new([(1, 10)]);
+//! let reader = engine.begin(IsolationLevel::ReadCommitted);
+//! let writer = engine.begin(IsolationLevel::ReadCommitted);
+//! let read = Statement::Read(Filter::Key(1));
+//!
+//! let before = engine.execute(reader, read);
+//! engine.execute(writer, Statement::Update(Filter::Key(1), Assignment::To(20)));
+//! assert_ne!(engine.execute(writer, read), before);
+//! assert_eq!(engine.execute(reader, read), before);
+//! ```
 #![no_std]
 
 extern crate alloc;

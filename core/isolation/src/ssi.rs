@@ -44,7 +44,7 @@ pub(super) struct SsiTracker {
     edges: BTreeMap<TransactionId, RwEdges>,
     /// Pivots that must abort at their next operation.
     doomed: Vec<TransactionId>,
-    /// Set by `Bug::NearSighted`.
+    /// Set by `Bug::TwoCyclesOnly`.
     pub(super) two_cycles_only: bool,
 }
 

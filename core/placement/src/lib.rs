@@ -19,6 +19,19 @@
 //!
 //! Invariant: placement is deterministic. The same sequence of joins and leaves gives the same
 //! owners.
+//!
+//! # Example
+//!
+//! With jump consistent hashing, adding a bucket moves keys only to that bucket:
+//!
+//! ```
+//! use shardlab_placement::jump::jump;
+//!
+//! for key in 0..1_000 {
+//!     let (before, after) = (jump(key, 4), jump(key, 5));
+//!     assert!(after == before || after == 4);
+//! }
+//! ```
 #![no_std]
 
 extern crate alloc;

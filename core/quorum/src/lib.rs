@@ -14,6 +14,23 @@
 //! Messaging, tombstones and their grace period belong to the lab.
 //!
 //! Invariant: no I/O, clock or RNG. Callers pass in the time.
+//!
+//! # Example
+//!
+//! Concurrent writes remain siblings until a write that has seen both supersedes them:
+//!
+//! ```
+//! use shardlab_quorum::{Actor, Siblings, VersionVector};
+//!
+//! let mut cart = Siblings::default();
+//! cart.write(&VersionVector::default(), Actor(1), "milk");
+//! cart.write(&VersionVector::default(), Actor(2), "eggs");
+//! assert_eq!(cart.values().len(), 2);
+//!
+//! let context = cart.context().clone();
+//! cart.write(&context, Actor(1), "milk, eggs");
+//! assert_eq!(cart.values().len(), 1);
+//! ```
 #![no_std]
 
 extern crate alloc;

@@ -27,6 +27,20 @@
 //!
 //! Invariant: nodes do no I/O and take time and randomness only from the context, so equal inputs
 //! produce equal effects.
+//!
+//! # Example
+//!
+//! Adding a voter through joint consensus:
+//!
+//! ```
+//! use shardlab_base::NodeId;
+//! use shardlab_raft::membership::{Membership, MembershipChange};
+//!
+//! let initial = Membership::from_voters([0, 1, 2].map(NodeId));
+//! let joint = initial.enter_joint(&[MembershipChange::Voter(NodeId(3))], false).unwrap();
+//! assert!(joint.is_joint());
+//! assert!(joint.leave_joint().unwrap().is_voter(NodeId(3)));
+//! ```
 #![no_std]
 
 extern crate alloc;

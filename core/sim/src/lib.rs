@@ -11,6 +11,32 @@
 //!
 //! **Invariant:** the simulator and the protocols know each other only through
 //! `shardlab_base::machine`.
+//!
+//! # Example
+//!
+//! Two runs with the same seed have the same trace hash:
+//!
+//! ```
+//! use shardlab_base::{Duration, NodeId};
+//! use shardlab_sim::ping::{Ping, PingConfig};
+//! use shardlab_sim::{DiskProfile, LinkProfile, World};
+//!
+//! let run = |seed| {
+//!     let mut world = World::<Ping>::new(seed, LinkProfile::default());
+//!     let mut events = Vec::new();
+//!     for id in 0..2 {
+//!         let config = PingConfig { neighbour: NodeId(1 - id), interval: Duration::millis(10) };
+//!         world.add(u64::from(id), config, DiskProfile::default());
+//!     }
+//!     world.start(NodeId(0), &mut events);
+//!     world.start(NodeId(1), &mut events);
+//!     for _ in 0..100 {
+//!         world.step(&mut events);
+//!     }
+//!     world.hash()
+//! };
+//! assert_eq!(run(7), run(7));
+//! ```
 #![no_std]
 
 extern crate alloc;

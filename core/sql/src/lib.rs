@@ -14,6 +14,20 @@
 //! Invariants: results do not depend on the number of shards or the sharding scheme, unless an
 //! ASYNC index lags. No statement crashes a node: one that exceeds the `limits` fails with an
 //! error.
+//!
+//! # Example
+//!
+//! Querying a table on four shards:
+//!
+//! ```
+//! use shardlab_sql::{Cluster, Settings};
+//!
+//! let mut cluster = Cluster::new(Settings { shards: 4, ..Settings::default() });
+//! cluster.run("create table users (id int primary key, name text)").unwrap();
+//! cluster.run("insert into users values (1, 'Ann'), (2, 'Bob'), (3, 'Eve')").unwrap();
+//! let replies = cluster.run("select name from users where id > 1").unwrap();
+//! assert_eq!(replies[0].rows.len(), 2);
+//! ```
 #![no_std]
 
 extern crate alloc;

@@ -1,6 +1,21 @@
 //! Node-local storage: copy-on-write collections, disk engines and MVCC.
 //!
 //! **Invariant:** a store is a plain value without I/O or clocks, and clones share unmodified data.
+//!
+//! # Example
+//!
+//! A clone is a snapshot:
+//!
+//! ```
+//! use shardlab_storage::{CowTree, OrderedStore};
+//!
+//! let mut tree = CowTree::<u32, &str>::default();
+//! tree.put((1, "old"));
+//! let snapshot = tree.clone();
+//! tree.put((1, "new"));
+//! assert_eq!(snapshot.get(&1), Some(&(1, "old")));
+//! assert_eq!(tree.get(&1), Some(&(1, "new")));
+//! ```
 #![no_std]
 
 extern crate alloc;

@@ -49,7 +49,7 @@ pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
             command.arg(format!("--port={port}"));
             command.env("DISPLAY", display);
             // WebKitGTK 2.50 on x86-64 now and then overwrites the locals of any large wasm function when a compiler
-            // thread interrupts it: see ARCHITECTURE.md. All its compilers still run, but the page waits for them.
+            // thread interrupts it: see docs/limitations.md. All its compilers still run, but the page waits for them.
             command.env("JSC_useConcurrentJIT", "false");
             // Without a graphics card its compositor runs on Mesa's software driver, in which it has crashed with its page.
             command.env("WEBKIT_DISABLE_COMPOSITING_MODE", "1");

@@ -12,7 +12,7 @@
 //! One state machine, `BankNode`, implements participant, coordinator and timestamp oracle. Each
 //! `WalRecord` updates its `DurableState` in memory at once and on disk when the write completes,
 //! so a restarted node resumes from exactly what it logged. With replicas, the WAL is a Raft log
-//! (`group.rs`). See `auditors.rs` and `snapshot.rs` for reads, and `migration.rs` for moving
+//! (`group.rs`). See `auditors.rs` and `snapshot.rs` for reads, and `moving.rs` for moving
 //! accounts.
 //!
 //! Locking is no-wait by default (but see `lock_wait.rs`): a participant votes no on a conflict and

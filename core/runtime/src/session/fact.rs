@@ -78,7 +78,7 @@ pub struct NodeSnapshot {
     pub cluster: u32,
     pub role: Role,
     pub power: PowerState,
-    /// Membership status. Clients and controllers are `Outside`.
+    /// Membership status. Clients and controllers are `NonMember`.
     pub member_status: MemberStatus,
     /// Whether the node can be decommissioned.
     pub may_leave: bool,

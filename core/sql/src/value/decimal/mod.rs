@@ -1,6 +1,6 @@
 //! Arbitrary-precision decimals with the semantics of PostgreSQL's NUMERIC.
 //!
-//! A value is `mantissa / 10^scale`. Mantissas beyond 64 bits are heap-allocated; `limit` bounds
+//! A value is `mantissa / 10^scale`. Mantissas beyond 64 bits are heap-allocated; `limits` bounds
 //! the number of digits.
 
 mod digits;
