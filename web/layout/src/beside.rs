@@ -136,7 +136,8 @@ pub(super) fn rank_cells(cells: &mut [MetricCell], more_is_better: bool) {
     let known = || cells.iter().filter(|cell| cell.is_present).map(|cell| cell.value);
     let (Some(min), Some(max)) = (known().min(), known().max()) else { return };
     for cell in cells.iter_mut() {
-        cell.permille_of_max = (cell.value.max(0) * 1_000 / max.max(1)) as u32;
+        cell.permille_of_max =
+            (i128::from(cell.value.max(0)) * 1_000 / i128::from(max.max(1))) as u32;
     }
     if min == max {
         return;
@@ -177,6 +178,14 @@ pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<(f64, f64)
 mod tests {
     use super::*;
     use crate::yardstick::{READ_COMPARISON, REQUEST_COMPARISON};
+
+    #[test]
+    fn relative_sizes_of_large_values_do_not_overflow() {
+        let cell = |value: i64| MetricCell { value, is_present: true, ..MetricCell::default() };
+        let mut cells = [cell(1 << 61), cell(1 << 62)];
+        rank_cells(&mut cells, false);
+        assert_eq!(cells.map(|cell| cell.permille_of_max), [500, 1_000]);
+    }
 
     #[test]
     fn rank_requires_disjoint_seed_ranges() {

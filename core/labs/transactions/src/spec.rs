@@ -200,7 +200,7 @@ const MAX_VALUE: i64 = 1_000_000_000_000;
 pub fn parse_value(reader: &mut Reader<'_, '_>) -> ParseResult<i64> {
     let word = reader.word("a whole number")?;
     match word.parse::<i64>() {
-        Ok(value) if value.abs() <= MAX_VALUE => Ok(value),
+        Ok(value) if (-MAX_VALUE..=MAX_VALUE).contains(&value) => Ok(value),
         _ => reader.fail(format!("{word} is no whole number, such as 10, or it is too large.")),
     }
 }

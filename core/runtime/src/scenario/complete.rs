@@ -102,8 +102,8 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     }
     let line_start = text[..cursor].rfind('\n').map_or(0, |at| at + 1);
     let before = &text[line_start..cursor];
-    let word_start = before.rfind(|c: char| c.is_whitespace() || ",|(\"".contains(c));
-    let word_start = line_start + word_start.map_or(0, |at| at + 1);
+    let last_word = before.rsplit(|c: char| c.is_whitespace() || ",|(\"".contains(c)).next();
+    let word_start = cursor - last_word.map_or(0, str::len);
     let typed = &text[word_start..cursor];
     let preceding: Vec<&str> = text[line_start..word_start].split_whitespace().collect();
     let scenario = parse(labs, text).0;

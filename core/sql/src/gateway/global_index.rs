@@ -46,8 +46,9 @@ fn index_entry(table: &Table, index: &Index, row: &Row) -> Option<Row> {
 pub(super) fn index_delta(table: &Table, index: &Index, change: &RowChanges) -> IndexDelta {
     let mut delta = IndexDelta::new();
     for row in change.before_update.iter().chain(&change.deleted_rows).chain(&change.replaced) {
-        delta.entry(row.last().map_or(0, as_row_id)).or_default().0 =
-            index_entry(table, index, row);
+        // DELETE ... USING appends the joined columns after the row ID.
+        let row_id = as_row_id(&row[table.columns.len()]);
+        delta.entry(row_id).or_default().0 = index_entry(table, index, row);
     }
     for row in &change.inserted {
         delta.entry(row.last().map_or(0, as_row_id)).or_default().1 =

@@ -83,7 +83,11 @@ impl RowLocker {
                 (vec![target], LockWaitPolicy::Wait, writes, None, true)
             }
             Continuation::Delete(table, options) => {
-                let at = if options.full_rows { table.columns.len() } else { 1 };
+                let at = if options.full_rows {
+                    table.columns.len()
+                } else {
+                    table.sharding.columns.len()
+                };
                 (
                     vec![target(table, at, LockStrength::Update)],
                     LockWaitPolicy::Wait,

@@ -358,7 +358,8 @@ impl Parser<'_> {
                 Ok(Type::Decimal(Some((precision as u16, 0))))
             }
             [precision, scale]
-                if (1..=max_digits).contains(&precision) && scale.abs() <= max_digits =>
+                if (1..=max_digits).contains(&precision)
+                    && (-max_digits..=max_digits).contains(&scale) =>
             {
                 Ok(Type::Decimal(Some((precision as u16, scale as i16))))
             }

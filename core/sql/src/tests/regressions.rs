@@ -169,3 +169,30 @@ fn schema_import_warns_of_ignored_column_changes() {
         "{warnings:?}"
     );
 }
+
+#[test]
+fn delete_using_removes_global_index_entries() {
+    let text = "create unique index by_w on t (w) global;
+        create table u (id int); insert into u values (6);
+        delete from t using u where t.id = u.id;
+        insert into t values (7, null, 'x');
+        select id from t where w = 'x'";
+    assert_eq!(run_with_table(text), "7");
+}
+
+#[test]
+fn numeric_scale_of_i64_min_is_rejected() {
+    let error = run_with_table("select 1::numeric(1, -9223372036854775808)");
+    assert!(error.contains("NUMERIC"), "{error}");
+}
+
+#[test]
+fn double_to_bigint_cast_has_exact_bounds() {
+    let cast = |number: &str| run_with_table(&format!("select '{number}'::float8::bigint"));
+    for number in ["9223372036854774784", "-9223372036854775808"] {
+        assert_eq!(cast(number), number);
+    }
+    for number in ["9223372036854775808", "-9223372036854777856"] {
+        assert!(cast(number).contains("out of range"), "{number}");
+    }
+}

@@ -352,3 +352,15 @@ fn transaction_block_restrictions() {
         ],
     );
 }
+
+#[test]
+fn delete_locks_the_right_row_with_a_composite_shard_key() {
+    let mut cluster = super::cluster(3, Dialect::Postgres);
+    let script = "1 create table p (a int, b int) shard by hash (a, b)
+        1 insert into p values (1, 7), (2, 7)
+        1 begin
+        1 delete from p where a = 1
+        2 delete from p where a = 2
+        3 select a from p where a = 1 for update";
+    assert_eq!(run_script(&mut cluster, script), ["ok", "ok", "ok", "ok", "ok", "waits"]);
+}

@@ -152,7 +152,8 @@ fn cast_to_integer(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value
         },
         Value::Real(number) => {
             let rounded = round_even(*number);
-            if !(-9.3e18..=9.2e18).contains(&rounded) {
+            // `i64::MAX` rounds up to 2^63 as a double, so the upper bound is exclusive.
+            if !(i64::MIN as f64..i64::MAX as f64).contains(&rounded) {
                 return Err(SqlError::new(format!("{number} is out of range for {}", to.name())));
             }
             rounded as i64

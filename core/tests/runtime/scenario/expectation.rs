@@ -67,3 +67,10 @@ fn metric_names_complete_word_by_word() {
     assert_eq!(completions("expect messages "), ["per-read"]);
     assert!(completions("expect mess").contains(&String::from("messages-per-read")));
 }
+
+#[test]
+fn completes_after_multibyte_whitespace() {
+    let text = "raft a: 3 nodes\nexpect\u{a0}mess";
+    let completions = complete(LABS, text, text.len() as u32);
+    assert!(completions.iter().any(|item| item.word == "messages-per-read"));
+}

@@ -578,3 +578,9 @@ fn lost_update_has_rw_and_ww_edges() {
         edges.iter().map(|(it, in_anomaly)| (it.from, it.to, it.kind, *in_anomaly)).collect();
     assert_eq!(edges, [(1, 0, ReadWrite, true), (0, 1, WriteWrite, true)]);
 }
+
+#[test]
+fn row_value_of_i64_min_is_rejected() {
+    let (_, diagnostics) = parse(LABS, "database x = -9223372036854775808");
+    assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
+}
