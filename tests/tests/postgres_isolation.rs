@@ -176,7 +176,7 @@ impl Trial<'_> {
         self.waiting[session] = matches!(ours, StatementStatus::Blocked(_));
         match (ours, self.scripts[session].last_mut()) {
             (StatementStatus::Done(StatementOutput::Ended(true)), _) => {
-                self.committed.push(self.scripts[session].clone())
+                self.committed.push(self.scripts[session].clone());
             }
             (StatementStatus::Done(answer), Some((_, last))) => *last = Some(answer.clone()),
             (

@@ -157,7 +157,7 @@ pub fn run_spec(spec: &IsolationSpec, permutations: &[Permutation], shards: usiz
                 if failed { results.other_abort += 1 } else { results.extra_abort += 1 }
             }
             Ok(Some(mismatches)) => {
-                results.mismatches.push(format!("{}: {mismatches}", permutation.steps.join(" ")))
+                results.mismatches.push(format!("{}: {mismatches}", permutation.steps.join(" ")));
             }
             Err(why) => results.skip(why.to_string(), 1),
         }

@@ -368,7 +368,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
             let index = txns.iter().position(|known| *known == id).expect("one of these");
             match (step, waits[index].take()) {
                 (StatementStatus::Done(answer), Some(statement)) => {
-                    histories[index].push((statement, answer))
+                    histories[index].push((statement, answer));
                 }
                 (StatementStatus::Blocked(_), statement) => waits[index] = statement,
                 (outcome, _) => aborted |= is_conflict_abort(&outcome),

@@ -262,7 +262,7 @@ impl<P: Payload> Node<P> {
             }
             Body::Vote { pre, granted } => self.on_vote(from, pre, granted, ctx),
             Body::Append { .. } | Body::InstallSnapshot { .. } if !addressed_to_self => {
-                self.on_leader_contact(from, ctx)
+                self.on_leader_contact(from, ctx);
             }
             Body::Heartbeat { round, .. } if !addressed_to_self => {
                 self.on_leader_contact(from, ctx);

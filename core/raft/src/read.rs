@@ -222,7 +222,7 @@ impl<P: Payload> Node<P> {
     fn complete_read(&mut self, pending: PendingRead, ctx: &mut NodeContext<'_, P>) {
         match pending.origin {
             ReadOrigin::Local(read_id) => {
-                self.reads.completed.push_back((read_id, Ok(pending.index)))
+                self.reads.completed.push_back((read_id, Ok(pending.index)));
             }
             ReadOrigin::Remote(node, id) => {
                 let index = Some(pending.index);

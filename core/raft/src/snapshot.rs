@@ -143,7 +143,7 @@ impl<P: Payload> Node<P> {
         let received = received.max(offset + bytes);
         match whole {
             Some(snapshot) if offset + bytes >= received => {
-                self.install_snapshot(from, &snapshot, ctx)
+                self.install_snapshot(from, &snapshot, ctx);
             }
             _ => {
                 self.incoming_snapshot = Some(IncomingSnapshot { last_included, offset: received });

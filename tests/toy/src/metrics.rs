@@ -25,7 +25,7 @@ impl MetricsCollector for TokenMetrics {
     ) {
         match event {
             TokenEvent::Passed(_) => {
-                (self.passes, self.last_pass_seq) = (self.passes + 1, Some(seq))
+                (self.passes, self.last_pass_seq) = (self.passes + 1, Some(seq));
             }
             TokenEvent::Acquired(_) => {}
         }

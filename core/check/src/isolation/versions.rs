@@ -372,7 +372,7 @@ impl<'h> Analyzer<'h> {
                 }
                 match writers.get(values.len()) {
                     Some(Some(next)) => {
-                        self.graph.add_edge_with_evidence((at, *next), EdgeKind::Rw, read)
+                        self.graph.add_edge_with_evidence((at, *next), EdgeKind::Rw, read);
                     }
                     Some(None) => {}
                     None => last_readers.push((at, read)),

@@ -317,7 +317,7 @@ impl LinearizabilityChecker {
                 self.partitions[*partition].order = search.order();
             }
             (SearchOutcome::OutOfMemory, Task::Whole(partition)) => {
-                self.partitions[*partition].verdict = Some(Verdict::Unknown)
+                self.partitions[*partition].verdict = Some(Verdict::Unknown);
             }
             // A single-key projection can only refute its partition.
             (SearchOutcome::Linearizable | SearchOutcome::OutOfMemory, Task::Key(..)) => {}

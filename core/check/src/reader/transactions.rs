@@ -63,7 +63,7 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParse
         let transaction = &mut history.transactions[at];
         match (kind, done) {
             (EventType::Fail, _) => {
-                (transaction.outcome, transaction.return_time) = (TxnOutcome::Aborted, time)
+                (transaction.outcome, transaction.return_time) = (TxnOutcome::Aborted, time);
             }
             (_, Some(done)) => {
                 let same = |(one, other): (&MicroOp, &MicroOp)| {

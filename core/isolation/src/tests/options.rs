@@ -136,10 +136,10 @@ fn run(level: IsolationLevel, deadlocks: DeadlockPolicy, seed: u64) -> u32 {
             client.waits = matches!(step, StatementStatus::Blocked(_));
             match step {
                 StatementStatus::Done(StatementOutput::Ended(true)) => {
-                    committed.push(client.history.clone())
+                    committed.push(client.history.clone());
                 }
                 StatementStatus::Done(answer) => {
-                    client.history.push((client.statements[client.statements.len() - 1], answer))
+                    client.history.push((client.statements[client.statements.len() - 1], answer));
                 }
                 StatementStatus::Blocked(_) | StatementStatus::Failed(_) => {}
             }

@@ -143,7 +143,7 @@ impl Clients {
             }
             Timer::Retry(client_id) => self.send_attempt(client_id, ctx),
             Timer::ClientTimeout(client_id) => {
-                self.finish(client_id, TransferOutcome::Unknown, ctx)
+                self.finish(client_id, TransferOutcome::Unknown, ctx);
             }
             Timer::Audit(client_id) => self.on_audit_timer(client_id, ctx),
             Timer::NextTransfer(_) | Timer::CoordinatorTimeout(_) | Timer::InDoubt(_) => {}
@@ -234,11 +234,11 @@ impl Clients {
                 self.on_audit_timestamp(audit, &[timestamp], ctx);
             }
             Message::ReadPositions(audit, positions) => {
-                self.on_audit_timestamp(audit, &positions, ctx)
+                self.on_audit_timestamp(audit, &positions, ctx);
             }
             Message::Sum(answer) => self.on_subtotal(from, *answer, ctx),
             Message::SnapshotTooOld(audit) => {
-                self.end_audit(audit, BankEventKind::AuditFailed, ctx)
+                self.end_audit(audit, BankEventKind::AuditFailed, ctx);
             }
             _ => {}
         }

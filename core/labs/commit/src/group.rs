@@ -134,7 +134,7 @@ impl GroupMember {
                 with_raft(ctx, |ctx| raft_node.receive(from, &message, ctx));
             }
             Input::Timer(Timer::Raft(timer)) => {
-                with_raft(ctx, |ctx| raft_node.on_timer(timer, ctx))
+                with_raft(ctx, |ctx| raft_node.on_timer(timer, ctx));
             }
             Input::WriteFailed(_) => return ctx.halt(),
             Input::Message { from, message } => {

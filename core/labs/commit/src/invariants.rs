@@ -134,7 +134,7 @@ impl BankMonitor {
             BankEventKind::Aborted => record.aborted += 1,
             BankEventKind::Completed(TransferOutcome::Unknown, _) => return false,
             BankEventKind::Completed(outcome, _) => {
-                record.client_outcome = Some(*outcome == TransferOutcome::Committed)
+                record.client_outcome = Some(*outcome == TransferOutcome::Committed);
             }
             _ => {}
         }

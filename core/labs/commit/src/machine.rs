@@ -91,7 +91,7 @@ impl Machine for Process {
             (Self::Node(it), input) => it.step(input, ctx),
             (Self::Member(it), input) => it.step(input, ctx),
             (Self::Clients(it), Input::Message { from, message }) => {
-                it.on_message(from, message, ctx)
+                it.on_message(from, message, ctx);
             }
             (Self::Clients(it), Input::Timer(timer)) => it.on_timer(timer, ctx),
             (Self::Clients(it), Input::Request { request, .. }) => it.on_request(&request, ctx),

@@ -318,7 +318,7 @@ impl BankMetrics {
             | TransferOutcome::CoordinatorRestarted
             | TransferOutcome::ClockAhead => self.transient_aborts += 1,
             TransferOutcome::InsufficientFunds | TransferOutcome::AccountMissing => {
-                self.permanent_aborts += 1
+                self.permanent_aborts += 1;
             }
             TransferOutcome::AccountMoved => self.misrouted += 1,
             TransferOutcome::Unknown | TransferOutcome::Committed => self.timeouts += 1,
@@ -384,7 +384,7 @@ impl MetricsCollector for BankMetrics {
                     .update(txn, at, |partial| partial.locks -= unlocked.min(partial.locks));
             }
             BankEventKind::Compensated(delta, _) => {
-                self.imbalance.update(txn, at, |partial| partial.net += delta)
+                self.imbalance.update(txn, at, |partial| partial.net += delta);
             }
             BankEventKind::Requested(it) if txn.is_migration() => {
                 self.movers.insert(txn.client, it.legs.len() > 1);
@@ -395,7 +395,7 @@ impl MetricsCollector for BankMetrics {
                     u64::from(changes_shard && *outcome == TransferOutcome::Committed);
             }
             BankEventKind::Completed(outcome, latency) => {
-                self.record_response(*outcome, *latency, at, common)
+                self.record_response(*outcome, *latency, at, common);
             }
             BankEventKind::AuditStarted => self.audits_begun += 1,
             BankEventKind::AuditRestarted => self.audit_restarts += 1,

@@ -105,7 +105,7 @@ impl BankNode {
             Input::Message { from, message } => self.on_message(from, message, ctx),
             Input::Timer(timer) => self.on_timer(timer, ctx),
             Input::Request { request: Request::Resolve(commit), .. } => {
-                self.resolve_heuristically(commit, ctx)
+                self.resolve_heuristically(commit, ctx);
             }
             Input::Request { .. } => {}
             Input::WriteFailed(_) => ctx.halt(),
@@ -322,11 +322,11 @@ impl BankNode {
             // Votes are durable and final, so collecting them again is safe.
             Protocol::Parallel => self.begin_two_phase(from, transfer, ctx),
             Protocol::Percolator => {
-                self.begin_percolator(from, transfer, incarnation == self.incarnation, ctx)
+                self.begin_percolator(from, transfer, incarnation == self.incarnation, ctx);
             }
             // A transfer that took effect would be in the log, and was deduplicated above.
             _ if incarnation != self.incarnation => {
-                self.respond(from, transfer.txn, TransferOutcome::CoordinatorRestarted, ctx)
+                self.respond(from, transfer.txn, TransferOutcome::CoordinatorRestarted, ctx);
             }
             Protocol::TwoPhase => self.begin_two_phase(from, transfer, ctx),
             Protocol::Saga | Protocol::Queued => self.begin_saga(from, transfer, ctx),
@@ -338,14 +338,14 @@ impl BankNode {
     pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: Ctx<'_, '_>) {
         match message {
             Message::Transfer(transfer, incarnation) => {
-                self.on_transfer(from, transfer, incarnation, ctx)
+                self.on_transfer(from, transfer, incarnation, ctx);
             }
             Message::Vote(txn, outcome) => self.on_vote(from, txn, (outcome, 0), ctx),
             Message::VoteAt(txn, outcome, timestamp) => {
-                self.on_vote(from, txn, (outcome, timestamp), ctx)
+                self.on_vote(from, txn, (outcome, timestamp), ctx);
             }
             Message::MigrationVote(txn, balance, timestamp) => {
-                self.on_migration_vote(from, txn, (balance, timestamp), ctx)
+                self.on_migration_vote(from, txn, (balance, timestamp), ctx);
             }
             Message::Ack(txn, ok) => match self.settings.protocol {
                 Protocol::Percolator => self.on_percolator_ack(from, txn, ok, ctx),
@@ -358,7 +358,7 @@ impl BankNode {
             },
             Message::Prepare(branch) => self.prepare(from, &branch, ctx),
             Message::Decision(txn, commit, timestamp) => {
-                self.on_decision(from, txn, (commit, timestamp), ctx)
+                self.on_decision(from, txn, (commit, timestamp), ctx);
             }
             Message::ExecuteStep(branch) => self.execute_step(from, &branch, ctx),
             Message::Compensate(branch) => self.compensate_step(from, &branch, ctx),

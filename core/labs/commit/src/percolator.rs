@@ -84,7 +84,7 @@ impl BankNode {
             }
             // Ignore a duplicate of the start timestamp.
             CoordinatorPhase::AwaitingCommitTs if purpose == TimestampPurpose::Commit => {
-                self.commit_at(txn, timestamp, ctx)
+                self.commit_at(txn, timestamp, ctx);
             }
             _ => {}
         }
@@ -150,7 +150,7 @@ impl BankNode {
                 self.active.remove(&txn);
             }
             CoordinatorPhase::CommittingPrimary if is_primary => {
-                self.abort(txn, TransferOutcome::Expired, ctx)
+                self.abort(txn, TransferOutcome::Expired, ctx);
             }
             _ => {}
         }

@@ -125,7 +125,7 @@ impl BankNode {
         let CoordinatorPhase::Executing(index, is_recovered) = active.phase else { return };
         match outcome {
             TransferOutcome::Committed if index + 1 == active.participants.len() => {
-                self.end_saga(txn, outcome, ctx)
+                self.end_saga(txn, outcome, ctx);
             }
             TransferOutcome::Committed => {
                 let is_last_debit = has_debit(&active.participants[index])
@@ -148,7 +148,7 @@ impl BankNode {
         match active.phase {
             CoordinatorPhase::Compensating(0, reason) => self.end_saga(txn, reason, ctx),
             CoordinatorPhase::Compensating(index, reason) => {
-                self.advance_saga(txn, CoordinatorPhase::Compensating(index - 1, reason), ctx)
+                self.advance_saga(txn, CoordinatorPhase::Compensating(index - 1, reason), ctx);
             }
             _ => {}
         }

@@ -234,7 +234,7 @@ impl QuorumChecker {
     pub fn observe(&mut self, node: NodeId, at: Time, seq: u32, event: &QuorumEvent) {
         match event {
             QuorumEvent::ReadInvoked { op, key, required } => {
-                self.on_invoke((node, *op), key, None, (*required, false))
+                self.on_invoke((node, *op), key, None, (*required, false));
             }
             QuorumEvent::WriteInvoked(it) => {
                 self.on_invoke(

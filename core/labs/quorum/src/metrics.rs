@@ -103,7 +103,7 @@ impl MetricsCollector for QuorumMetrics {
             }
             QuorumEvent::Removed(key) => common.ledger.drop_key(node, key, at),
             QuorumEvent::Siblings { count, .. } => {
-                self.max_siblings = self.max_siblings.max(u64::from(*count))
+                self.max_siblings = self.max_siblings.max(u64::from(*count));
             }
             QuorumEvent::ReadRepair { .. } => self.read_repairs += 1,
             QuorumEvent::HintStored { number, record, .. } => {

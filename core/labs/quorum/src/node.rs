@@ -191,7 +191,7 @@ impl Node {
             Message::Get { op, key, level } => self.coordinate_get(from, op, key, level, ctx),
             Message::Put(put) => self.put(from, *put, ctx),
             Message::Scan { op, from: first, count } => {
-                self.coordinate_scan(from, op, (first, count), ctx)
+                self.coordinate_scan(from, op, (first, count), ctx);
             }
             Message::ReadRange { token, from: first, count } => {
                 if let Some(records) = self.read_range(&first, count) {
@@ -200,7 +200,7 @@ impl Node {
                 }
             }
             Message::ReadRangeReply { token, records } => {
-                self.on_range_reply(from, token, records, ctx)
+                self.on_range_reply(from, token, records, ctx);
             }
             Message::Read { token, key } if !self.is_rebuilt(&key) => {
                 ctx.send(from, Message::Rebuilding { token });
@@ -220,7 +220,7 @@ impl Node {
             Message::ReadReply { token, cells } => self.on_read_reply(from, token, &cells, ctx),
             Message::Replicate { token, record, reason, hint_target } => match reason {
                 ReplicationReason::Hint => {
-                    self.on_hint_request(from, token, hint_target, *record, ctx)
+                    self.on_hint_request(from, token, hint_target, *record, ctx);
                 }
                 ReplicationReason::ConfirmTombstone => {
                     if self.confirm_tombstone(&record, ctx) {
@@ -248,7 +248,7 @@ impl Node {
                 self.on_tree_diff(from, &it.leaves, (it.after, it.until), &it.records, ctx);
             }
             Message::MissingRecords { records } => {
-                self.merge_from_peer(from, &records, ReplicationReason::Repair, ctx)
+                self.merge_from_peer(from, &records, ReplicationReason::Repair, ctx);
             }
             // A rejected hint does not count toward the quorum; keep waiting.
             Message::HintStoreFull { .. } => {}

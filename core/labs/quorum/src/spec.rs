@@ -194,7 +194,7 @@ impl Spec {
                 self.replicas = count as u32;
             }
             Some(target) => {
-                *target = Some(parse_quorum_size(reader, "how many copies are waited for")?)
+                *target = Some(parse_quorum_size(reader, "how many copies are waited for")?);
             }
         }
         Ok(())

@@ -267,7 +267,7 @@ impl Replica {
         let proposed = ctx.within(|inner| self.raft_mut().propose(alloc::vec![command], inner));
         match proposed {
             Ok(entry_id) => {
-                self.proposals.push(PendingProposal { entry_id, client, op: request.op })
+                self.proposals.push(PendingProposal { entry_id, client, op: request.op });
             }
             Err(_) => self.redirect(client, request.op, ctx),
         }

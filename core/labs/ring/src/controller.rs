@@ -222,13 +222,13 @@ impl Controller {
                 }
             }
             Message::GetClusterMap => {
-                ctx.send(from, Message::ClusterMap(self.persistent.plan.clone()))
+                ctx.send(from, Message::ClusterMap(self.persistent.plan.clone()));
             }
             Message::Streamed { epoch } => {
-                self.on_phase_done(from, epoch, MigrationPhase::Streaming, ctx)
+                self.on_phase_done(from, epoch, MigrationPhase::Streaming, ctx);
             }
             Message::Drained { epoch } => {
-                self.on_phase_done(from, epoch, MigrationPhase::Draining, ctx)
+                self.on_phase_done(from, epoch, MigrationPhase::Draining, ctx);
             }
             _ => {}
         }

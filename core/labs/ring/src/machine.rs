@@ -109,7 +109,7 @@ impl Machine for Process {
                 }
             }
             Write::ClusterMap(controller_state) => {
-                durable.controller_state = Some(controller_state)
+                durable.controller_state = Some(controller_state);
             }
         }
     }

@@ -174,7 +174,7 @@ impl Storage {
                 match request {
                     Request::Leave => self.requested_tasks.push(TopologyTask::Leave(me)),
                     Request::Weight(weight) => {
-                        self.requested_tasks.push(TopologyTask::Weight(me, weight))
+                        self.requested_tasks.push(TopologyTask::Weight(me, weight));
                     }
                     _ => {}
                 }
@@ -278,7 +278,7 @@ impl Storage {
                 self.on_offer(from, number, epoch, &keys, ctx);
             }
             Message::OfferReply { number, missing } => {
-                self.on_offer_reply(from, number, &missing, ctx)
+                self.on_offer_reply(from, number, &missing, ctx);
             }
             Message::Heartbeat { epoch } => {
                 self.last_heartbeat = ctx.now;

@@ -110,7 +110,7 @@ impl ShardCheckers {
                 }
             }
             ApplyResult::Installed(it) if it.starts_serving => {
-                self.start_serving(it.chunk.shard, group, seq)
+                self.start_serving(it.chunk.shard, group, seq);
             }
             ApplyResult::Released(outgoing, true) => self.stop_serving(outgoing.shard, group),
             ApplyResult::OutgoingAborted(shard, _, true) => self.start_serving(*shard, group, seq),

@@ -499,7 +499,7 @@ impl MetricsCollector for ShardMetrics {
                 self.group_mut(group).awaiting.retain(|other| other != shard);
             }
             ApplyResult::Released(outgoing, stops) => {
-                self.on_released(outgoing, *stops, at, common)
+                self.on_released(outgoing, *stops, at, common);
             }
             ApplyResult::Executed { .. }
             | ApplyResult::Rejected(..)

@@ -503,7 +503,7 @@ impl Server {
     fn receive(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
             Message::GetConfigurations { after, last } => {
-                self.send_configurations(from, after, last, ctx)
+                self.send_configurations(from, after, last, ctx);
             }
             Message::Configurations(list) => self.on_configurations(&list, ctx),
             Message::Controller(number, order) => self.on_command(number, order, ctx),
@@ -522,7 +522,7 @@ impl Server {
                 self.on_aborted(from, group, (shard, number), ctx);
             }
             Message::MigrationComplete { group, shard, epoch: number } => {
-                self.on_migration_complete(group, (shard, number), ctx)
+                self.on_migration_complete(group, (shard, number), ctx);
             }
             Message::Fetch { group, shard, epoch: number, key } => {
                 self.on_fetch(from, group, (shard, number), &key, ctx);
@@ -532,7 +532,7 @@ impl Server {
             Message::LoadReport(report) => self.planner.record_report(from, Some(&report), ctx.now),
             Message::Idle => self.planner.record_report(from, None, ctx.now),
             Message::TransferLeader(group, to) => {
-                self.queue_raft_request(group, RaftRequest::Transfer(to))
+                self.queue_raft_request(group, RaftRequest::Transfer(to));
             }
             Message::CheckMembership(group) => self.on_check_membership(from, group, ctx),
             Message::RemoveReplica(group, index) => self.on_remove_replica(group, index, ctx),

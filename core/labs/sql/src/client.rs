@@ -31,10 +31,10 @@ impl ClientStatus {
         match statement {
             Statement::Transaction(TransactionControl::Begin(_)) => self.in_block = true,
             Statement::Transaction(TransactionControl::Savepoint(_)) => {
-                self.has_savepoint |= self.in_block
+                self.has_savepoint |= self.in_block;
             }
             Statement::Transaction(TransactionControl::RollbackTo(_)) => {
-                self.in_block |= self.has_savepoint
+                self.in_block |= self.has_savepoint;
             }
             _ if ends_block(statement) => self.in_block = false,
             _ => {}

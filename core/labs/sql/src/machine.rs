@@ -126,7 +126,7 @@ impl Machine for Process {
                 state.apply_write(seq, &payload);
             }
             SqlWalRecord::Prepare(prepared) => {
-                durable.shard.get_or_insert_default().store.restore_prepared(*prepared)
+                durable.shard.get_or_insert_default().store.restore_prepared(*prepared);
             }
             SqlWalRecord::Commit(payload) => {
                 durable.shard.get_or_insert_default().store.handle(&payload);

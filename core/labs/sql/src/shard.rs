@@ -74,7 +74,7 @@ impl Shard {
         match (&*request.payload, request.write_seq) {
             (ShardRequest::InTransaction(..), Some(_)) => self.write_in_txn(from, request, ctx),
             (ShardRequest::Prepare(..) | ShardRequest::Commit(..), _) => {
-                self.prepare_or_commit(from, request, ctx)
+                self.prepare_or_commit(from, request, ctx);
             }
             (_, Some(seq)) => self.write_once(from, (request, seq), ctx),
             (_, None) => self.read(from, request, ctx),

@@ -87,7 +87,7 @@ fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Conte
     for effect in effects {
         match (effect, &mut fenced) {
             (Effect::Persist(DatabaseWrite::Rows(CommitBatch(more))), _) => {
-                rows.get_or_insert_default().extend(more)
+                rows.get_or_insert_default().extend(more);
             }
             (Effect::Fence, fenced) => _ = fenced.get_or_insert_default(),
             (effect, Some(fenced)) => fenced.push(effect),

@@ -128,7 +128,7 @@ impl Replica {
                 ctx.within(|inner| self.log.node_mut().receive(from, &message, inner));
             }
             Input::Message { from, message: Message::Request(request) } => {
-                self.on_request(from, &request, ctx)
+                self.on_request(from, &request, ctx);
             }
             Input::Message { from, message: Message::Step(request) } => {
                 self.on_step(from, &request, ctx);

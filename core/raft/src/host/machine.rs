@@ -84,7 +84,7 @@ impl<A: App> Host<A> {
                 GroupMessage::CheckQuiesced(term) => self.on_check_quiesced(from, *group, *term),
                 GroupMessage::Unquiesce(term) => self.on_unquiesce(from, *group, *term, ctx),
                 GroupMessage::ReplicaDestroyed(replica) => {
-                    self.on_replica_destroyed(from, *group, *replica, ctx)
+                    self.on_replica_destroyed(from, *group, *replica, ctx);
                 }
             }
         }

@@ -243,14 +243,14 @@ impl RaftChecker {
         let coverage = &mut self.coverage;
         match event {
             RaftEvent::RoleChanged { role, term, last } => {
-                self.on_role_changed(origin, *role, *term, *last)
+                self.on_role_changed(origin, *role, *term, *last);
             }
             RaftEvent::Voted { to, term, replica } => self.on_voted(origin, *to, *term, *replica),
             RaftEvent::Appended { after, entries } => self.on_appended(origin, *after, entries),
             RaftEvent::Truncated { after } => self.on_truncated(origin, *after),
             RaftEvent::Committed { upto, .. } => self.on_committed(origin, *upto),
             RaftEvent::SnapshotInstalled { last_included: entry_id, .. } => {
-                self.on_installed(origin, *entry_id)
+                self.on_installed(origin, *entry_id);
             }
             RaftEvent::Compacted { .. } => coverage.compactions += 1,
             RaftEvent::Members { members, .. } => {
@@ -536,7 +536,7 @@ impl RaftChecker {
                 Some(term) if self.committed.last().0 + 1 == index => self.committed.push(term),
                 // The prefix is unknown.
                 Some(term) => {
-                    self.committed = TermRuns::ending_at(EntryId::new(Index(index), term))
+                    self.committed = TermRuns::ending_at(EntryId::new(Index(index), term));
                 }
                 None => {}
             }

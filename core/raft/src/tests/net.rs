@@ -225,7 +225,7 @@ impl TestNetwork {
                 }
                 Effect::Persist(write) => write.apply(&mut self.nodes[node as usize].durable),
                 Effect::SetTimer { timer: timer @ Timer::Stored(_), .. } => {
-                    completion = Some(timer)
+                    completion = Some(timer);
                 }
                 Effect::Trace(event) => self.events.push((node, event)),
                 Effect::SetTimer { .. } | Effect::CancelTimer(_) => {}

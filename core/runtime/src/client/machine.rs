@@ -264,7 +264,7 @@ impl<R: Router> Client<R> {
         match R::RESEND_TIMER {
             None => ctx.set_timer(ClientTimer::Timeout(op).into(), back_off),
             Some(resend_timer) if self.can_retry(op, ctx.now) => {
-                ctx.set_timer(resend_timer, back_off)
+                ctx.set_timer(resend_timer, back_off);
             }
             Some(_) => self.give_up(op, ctx),
         }

@@ -271,7 +271,7 @@ impl ClusterMetrics {
                 }
             }
             ScriptEvent::Explained { touched, total: of, .. } => {
-                self.scanned_partitions = Some((*touched, *of))
+                self.scanned_partitions = Some((*touched, *of));
             }
             ScriptEvent::Caption(_) | ScriptEvent::Stopped => {}
         }

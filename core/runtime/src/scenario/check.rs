@@ -109,7 +109,7 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
                     _ => None,
                 });
             unsupported.into_iter().for_each(|reason| {
-                report(diagnostics, statement_diagnostic(statement, reason, false))
+                report(diagnostics, statement_diagnostic(statement, reason, false));
             });
             continue;
         }

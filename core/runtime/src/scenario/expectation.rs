@@ -89,7 +89,7 @@ pub(super) fn parse_expectation(
         let span = reader.duration("how soon")?;
         match quantifier {
             TemporalQuantifier::Eventually(_) => {
-                quantifier = TemporalQuantifier::Eventually(Some(span))
+                quantifier = TemporalQuantifier::Eventually(Some(span));
             }
             _ => return reader.fail(String::from("Only \"eventually\" can be within a time.")),
         }

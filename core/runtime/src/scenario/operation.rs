@@ -45,7 +45,7 @@ fn parse_op(reader: &mut Reader<'_, '_>) -> ParseResult<Op> {
     match keyword {
         "get" => {}
         "scan" => {
-            op.verb = OpKind::Scan(reader.count("how many keys", 1, MAX_SCAN_ROWS.into())? as u16)
+            op.verb = OpKind::Scan(reader.count("how many keys", 1, MAX_SCAN_ROWS.into())? as u16);
         }
         "delete" => op.verb = OpKind::Delete,
         "put" => {

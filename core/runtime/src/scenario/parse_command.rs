@@ -310,7 +310,7 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
             "lie" if reader.accept("none") => change.durability_lag = Some(None),
             "lie" => {
                 change.durability_lag =
-                    Some(Some(reader.duration("how late it makes things safe")?))
+                    Some(Some(reader.duration("how late it makes things safe")?));
             }
             "honest" => change.durability_lag = Some(None),
             "size" if reader.accept("none") => change.size = Some(None),

@@ -71,14 +71,14 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         }
         Command::Leave(names) => {
             for_each_node(run, &resolver.nodes(run, names), |run, node| {
-                send_admin_command(run, node, &AdminCommand::Leave, out)
+                send_admin_command(run, node, &AdminCommand::Leave, out);
             });
             change_topology(run, script, names, |short, _| TopologyChange::Leave(short), out);
         }
         Command::Weight(names, weight) => {
             let admin = AdminCommand::Weight(*weight);
             for_each_node(run, &resolver.nodes(run, names), |run, node| {
-                send_admin_command(run, node, &admin, out)
+                send_admin_command(run, node, &admin, out);
             });
             change_topology(
                 run,
@@ -103,7 +103,7 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
         | Command::Merge(of, _)
         | Command::Move(of, ..)
         | Command::Explain(of, _) => {
-            execute_placement_command(run, script, command, of.as_deref(), out)
+            execute_placement_command(run, script, command, of.as_deref(), out);
         }
         Command::Get(client, key) => {
             submit_operation(run, script, client, &ClientOperation::Get(Key::new(key)), out);
@@ -198,7 +198,7 @@ fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
         .map(|(n, _)| NodeId(n as u32))
         .collect();
     for_each_node(run, &clients, |run, node| {
-        send_admin_command(run, node, &AdminCommand::SetWorkload(None), out)
+        send_admin_command(run, node, &AdminCommand::SetWorkload(None), out);
     });
 }
 

@@ -215,7 +215,7 @@ impl KeyCacheBuilder {
             let nodes = nodes(scenario, cluster);
             match self.previous.initial_placement(&spec.common.strategy, &nodes, &keys) {
                 Some(initial) => {
-                    self.finish_cluster(spec.common.strategy.clone(), nodes, keys, initial)
+                    self.finish_cluster(spec.common.strategy.clone(), nodes, keys, initial);
                 }
                 None => {
                     let placing = PlacementJob::initial(&spec.common.strategy, &nodes, &keys);

@@ -517,7 +517,7 @@ impl Run {
             }
             SimEventKind::Traced(TraceEvent::Script(ScriptEvent::Stopped)) => stop = true,
             SimEventKind::Fault(fault) if *fault != Fault::Started => {
-                self.checker.record_fault(now)
+                self.checker.record_fault(now);
             }
             _ => {}
         }

@@ -94,7 +94,7 @@ impl TimeSeries {
                     }
                 }
                 SimEventKind::Fault(fault) => {
-                    self.faults.record_fault(&run.world, event.node, event.at, fault)
+                    self.faults.record_fault(&run.world, event.node, event.at, fault);
                 }
                 _ => {}
             }

@@ -106,7 +106,7 @@ impl Session {
                 .find(|(line, other, ..)| (*line, *other) == (statement.line, word));
             match same {
                 Some((_, _, all, total_no_ops, _)) => {
-                    (*all, *total_no_ops) = (*all + executions, *total_no_ops + no_ops)
+                    (*all, *total_no_ops) = (*all + executions, *total_no_ops + no_ops);
                 }
                 None => kinds.push((statement.line, word, executions, no_ops, statement)),
             }
@@ -232,7 +232,7 @@ impl Session {
             };
             match &statement.command {
                 Command::Join(names, _) | Command::AddLearner(names) => {
-                    each(names, &CommandGoal::Join)
+                    each(names, &CommandGoal::Join);
                 }
                 Command::Leave(names) => each(names, &CommandGoal::Leave),
                 Command::Weight(names, weight) => {

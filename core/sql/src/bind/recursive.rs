@@ -177,7 +177,7 @@ fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static st
         }
     });
     plan.for_each_input(&mut |input| {
-        violation = violation.or_else(|| invalid_self_reference(input, cte_id))
+        violation = violation.or_else(|| invalid_self_reference(input, cte_id));
     });
     violation
 }

@@ -169,7 +169,7 @@ impl Planner<'_> {
             is_local = self.is_subquery_local(query, &[], fragment);
         }
         expr.for_each_child(&mut |part| {
-            is_local = is_local && self.are_correlated_subqueries_local(part, fragment)
+            is_local = is_local && self.are_correlated_subqueries_local(part, fragment);
         });
         is_local
     }
@@ -213,13 +213,13 @@ impl Planner<'_> {
             }
             _ => {
                 query.for_each_input(&mut |input| {
-                    is_local = is_local && self.is_subquery_local(input, &[], fragment)
+                    is_local = is_local && self.is_subquery_local(input, &[], fragment);
                 });
             }
         }
         // Nested subqueries must be local too.
         query.for_each_expr(&mut |it| {
-            is_local = is_local && self.are_all_subqueries_local(it, fragment)
+            is_local = is_local && self.are_all_subqueries_local(it, fragment);
         });
         is_local
     }
@@ -228,7 +228,7 @@ impl Planner<'_> {
         let mut is_local =
             expr.subquery().is_none_or(|query| self.is_subquery_local(query, &[], fragment));
         expr.for_each_child(&mut |part| {
-            is_local = is_local && self.are_all_subqueries_local(part, fragment)
+            is_local = is_local && self.are_all_subqueries_local(part, fragment);
         });
         is_local
     }

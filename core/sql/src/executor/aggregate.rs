@@ -314,7 +314,7 @@ impl Accumulator {
         if let Self::Sum(count, int_sum, None) = self {
             match &value {
                 Value::Interval(_) if *count == 0 => {
-                    *self = Self::IntervalSum(0, Interval::default())
+                    *self = Self::IntervalSum(0, Interval::default());
                 }
                 Value::Numeric(_) => *self = Self::DecimalSum(*count, Decimal::new(*int_sum, 0)?),
                 _ => {}

@@ -199,7 +199,7 @@ pub fn visit_scanned_columns(
 ) {
     match step {
         PhysicalPlan::Scan(table, AccessPath::FullScan) => {
-            required.iter().for_each(|required| visit(table, required))
+            required.iter().for_each(|required| visit(table, required));
         }
         PhysicalPlan::Filter(input, exprs) => {
             if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index(..))) {
@@ -218,7 +218,7 @@ pub fn visit_scanned_columns(
             exprs.iter().for_each(|it| visit_subquery_scans(it, visit));
         }
         PhysicalPlan::Aggregate(group) => {
-            visit_scanned_columns(&group.input, Some(&aggregate_columns(group)), visit)
+            visit_scanned_columns(&group.input, Some(&aggregate_columns(group)), visit);
         }
         PhysicalPlan::Join(join) => {
             let [mut left, mut right] = join.required(required.unwrap_or_default());

@@ -251,7 +251,7 @@ fn sources(from: &[ast::TableWithJoins]) -> Vec<&ast::TableRef> {
         for source in core::iter::once(&from.first).chain(from.joins.iter().map(|it| &it.source)) {
             match &source.kind {
                 TableRefKind::NestedJoin(inner) => {
-                    all.extend(sources(core::slice::from_ref(inner)))
+                    all.extend(sources(core::slice::from_ref(inner)));
                 }
                 _ => all.push(source),
             }

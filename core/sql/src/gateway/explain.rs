@@ -52,7 +52,7 @@ impl QueryExecution {
         for stats in self.stage_stats.as_ref()?.iter().filter(|it| it.stage == stage) {
             match sums.iter_mut().find(|it| it.shard == stats.shard) {
                 Some(sum) => {
-                    (sum.rows, sum.bytes) = (sum.rows + stats.rows, sum.bytes + stats.bytes)
+                    (sum.rows, sum.bytes) = (sum.rows + stats.rows, sum.bytes + stats.bytes);
                 }
                 None => sums.push(*stats),
             }

@@ -44,7 +44,7 @@ impl Gateway {
             "semi_join" => options.rewrites.semi_join = is_on(false)?,
             "eager_aggregate" => options.rewrites.eager_aggregate = is_on(false)?,
             _ => {
-                options.join = value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?
+                options.join = value.map_or(Ok(None), |it| parse_choice(it, &JoinStrategy::ALL))?;
             }
         }
         Ok(command_complete("SET"))

@@ -56,7 +56,7 @@ impl Cluster {
                         SelectItem::Star(None, ..) => projection.extend(0..table.columns.len()),
                         SelectItem::Expr(expr, _) => match &expr.kind {
                             ExprKind::Column(None, name) => {
-                                projection.push(table.column_position(&name.text)?)
+                                projection.push(table.column_position(&name.text)?);
                             }
                             _ => return None,
                         },

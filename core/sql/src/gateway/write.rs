@@ -392,9 +392,9 @@ impl WriteExecution {
                 let (seen, positions) = &mut new_keys[*at];
                 let (number, is_new) = seen.intern(key);
                 if is_new {
-                    positions.push(inserted.len())
+                    positions.push(inserted.len());
                 } else {
-                    positions[number] = inserted.len()
+                    positions[number] = inserted.len();
                 }
             }
             inserted.push(Some(row));

@@ -16,7 +16,7 @@ fn conjuncts(branch: &PlanExpr) -> &[PlanExpr] {
 fn is_infallible(term: &PlanExpr) -> bool {
     let mut is_infallible = matches!(term, Expr::Compare(..) | Expr::In(..) | Expr::Between(..));
     term.for_each_child(&mut |it| {
-        is_infallible &= matches!(it, Expr::Column(_) | Expr::Literal(_))
+        is_infallible &= matches!(it, Expr::Column(_) | Expr::Literal(_));
     });
     is_infallible
 }

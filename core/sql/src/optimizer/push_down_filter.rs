@@ -262,7 +262,7 @@ fn substitute_columns(
             match condition.rewrite(&mut ColumnSubstitution(pairs)) {
                 // Nested projections could grow the predicate exponentially.
                 Ok(rewritten) if node_count(&rewritten) <= node_count(&condition) + 256 => {
-                    pushed.push(rewritten)
+                    pushed.push(rewritten);
                 }
                 _ => retained.push(condition),
             }

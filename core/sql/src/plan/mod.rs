@@ -222,7 +222,7 @@ impl LogicalPlan {
                 visit(&lateral.right);
             }
             LogicalOp::InnerJoin(inputs, _) | LogicalOp::Set(_, inputs) => {
-                inputs.iter().for_each(visit)
+                inputs.iter().for_each(visit);
             }
             LogicalOp::OuterJoin(outer) => {
                 visit(&outer.left);

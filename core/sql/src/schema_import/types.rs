@@ -121,7 +121,7 @@ impl SchemaImporter {
                 mapped.name = format!("numeric({})", size.concat().replace(',', ", "));
             }
             Some([one]) if name == "bit" && one.text == "1" => {
-                mapped = MappedType::named("boolean")
+                mapped = MappedType::named("boolean");
             }
             _ => {}
         }

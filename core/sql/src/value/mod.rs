@@ -237,7 +237,7 @@ impl Hash for Value {
             Self::Bytes(bytes) => state.write(bytes),
             Self::Date(day) => state.write_u64(midnight(*day) as u64),
             Self::Timestamp(timestamp) | Self::TimestampTz(timestamp) => {
-                state.write_u64(*timestamp as u64)
+                state.write_u64(*timestamp as u64);
             }
             Self::Interval(interval) => state.write_u64(interval.total_micros() as u64),
         }

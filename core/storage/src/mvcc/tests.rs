@@ -82,7 +82,7 @@ impl Harness {
         for (op_id, answer, _) in out.responses {
             match (self.pending.remove(&op_id).expect("one answer"), &answer) {
                 ((StorageOp::Get(key), at), _) => {
-                    assert_eq!(answer, StorageResponse::Found(self.model_get(key, at)))
+                    assert_eq!(answer, StorageResponse::Found(self.model_get(key, at)));
                 }
                 ((StorageOp::Scan(from, count), at), _) => {
                     let all = (from..KEYS).filter_map(|key| self.model_get(key, at));
@@ -161,12 +161,12 @@ fn reads_match_model_and_gc_completes() {
             let at = snapshots.get(rng.below(3) as usize).copied();
             match rng.below(100) {
                 0..35 => {
-                    harness.submit(StorageOp::Put(key, rng.below(20) as u32), None).expect("taken")
+                    harness.submit(StorageOp::Put(key, rng.below(20) as u32), None).expect("taken");
                 }
                 35..50 => harness.submit(StorageOp::Delete(key), None).expect("taken"),
                 50..75 => harness.submit(StorageOp::Get(key), at).expect("taken"),
                 75..97 => {
-                    harness.submit(StorageOp::Scan(key, rng.below(9) as u32), at).expect("taken")
+                    harness.submit(StorageOp::Scan(key, rng.below(9) as u32), at).expect("taken");
                 }
                 97 => snapshots.push(harness.mvcc.snapshot()),
                 _ if snapshots.is_empty() => {}

@@ -128,7 +128,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
             return Some(PageCommand::Close);
         }
         digit if digit.len() == 1 && digit.as_bytes()[0].is_ascii_digit() => {
-            select_nth_node(player, digit)
+            select_nth_node(player, digit);
         }
         _ => return None,
     }

@@ -81,7 +81,7 @@ impl HeatSelection {
             "ArrowDown" => move_by([0, 1]),
             "Enter" if has_selection => self.zoom_to(self.area.get_untracked()),
             "Escape" if has_selection || self.zoom.with_untracked(Option::is_some) => {
-                self.zoom_to(None)
+                self.zoom_to(None);
             }
             _ => return,
         }

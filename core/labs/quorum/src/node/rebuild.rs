@@ -56,7 +56,7 @@ impl Node {
     fn finish_rebuild(&mut self, ctx: &mut ProcessContext<'_>) {
         match self.rebuild_write_seq {
             Some(write_seq) if write_seq > ctx.completed_writes => {
-                ctx.set_timer(Timer::Rebuild, RETRY_INTERVAL)
+                ctx.set_timer(Timer::Rebuild, RETRY_INTERVAL);
             }
             Some(_) => {
                 self.rebuild_write_seq = None;

@@ -85,7 +85,7 @@ impl TestCluster {
                     *self.versions.entry(versions.len()).or_default() += 1;
                 }
                 SimEventKind::Traced(NodeEvent::Lab(QuorumEvent::Abandoned { .. })) => {
-                    self.failed += 1
+                    self.failed += 1;
                 }
                 _ => {}
             }
@@ -116,7 +116,7 @@ impl TestCluster {
                 let (left, right) = (Vec::from([node]), Vec::from([node]));
                 let (left, right) = (NodeSelector::Only(left), NodeSelector::AllExcept(right));
                 self.apply(|world, out| {
-                    world.partition(NetworkPartition { left, right, one_way: false }, out)
+                    world.partition(NetworkPartition { left, right, one_way: false }, out);
                 });
             }
             _ => {

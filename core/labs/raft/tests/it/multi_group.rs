@@ -290,7 +290,7 @@ impl<A: TestApp> FaultRun<A> {
                     (NodeSelector::Only(vec![host]), NodeSelector::AllExcept(vec![host]));
                 let one_way = self.rng.below(2) == 0;
                 self.with_world(|world, out| {
-                    world.partition(NetworkPartition { left, right, one_way }, out)
+                    world.partition(NetworkPartition { left, right, one_way }, out);
                 });
             }
             14 => self.with_world(World::heal),

@@ -251,7 +251,7 @@ fn plan_balance(
     let min_gain = if policy.balance == BalanceMode::Load { (mean / 10).max(noise) } else { 0 };
     match balance(&regions, &groups, &BalanceRules { threshold: THRESHOLD, min_gain }) {
         Ok((step, stats)) => {
-            plan.commands.push(ControllerCommand::BalanceLoad(step.region, step.to, stats))
+            plan.commands.push(ControllerCommand::BalanceLoad(step.region, step.to, stats));
         }
         Err(NoMove::Balanced(_)) => plan.hold_reasons.push(HoldReason::Balanced),
         Err(NoMove::NoImprovement(_)) => plan.hold_reasons.push(HoldReason::NoImprovement),

@@ -174,7 +174,7 @@ impl Server {
         }
         match hops_left {
             Some(hops_left) => {
-                self.search_previous_owner(it, (shard, by), hops_left.saturating_sub(1), ctx)
+                self.search_previous_owner(it, (shard, by), hops_left.saturating_sub(1), ctx);
             }
             None => self.forward_or_hold(client, (group, shard), request, Some((by, epoch)), ctx),
         }

@@ -83,7 +83,7 @@ fn the_simulated_cluster_answers_as_the_native_one() {
                     assert_eq!(cost.sum(|share| share.bytes), expected.traffic.bytes, "{query}");
                 }
                 (StatementResult::Error(error), Err(expected)) => {
-                    assert_eq!(*error, expected, "{query}")
+                    assert_eq!(*error, expected, "{query}");
                 }
                 (result, expected) => {
                     panic!("{shards} shards: {query}: {result:?}, not {expected:?}")

@@ -98,7 +98,7 @@ impl HistoryExtractor {
         match note {
             // Historical reads are checked by the `true-past` invariant.
             client::ClientEvent::Invoked(invocation) if invocation.is_historical => {
-                builder.historical_reads += 1
+                builder.historical_reads += 1;
             }
             client::ClientEvent::Invoked(invocation) if actor.role == Role::Client => {
                 let client::Invocation { op, verb, key, value, expected, .. } = &**invocation;

@@ -142,7 +142,7 @@ impl SwarmRun {
                 QuorumEvent::HintStored { .. } => self.coverage.hints += 1,
                 QuorumEvent::HintDelivered { .. } => self.coverage.hints_delivered += 1,
                 QuorumEvent::TreesCompared { differing_leaves: 1.., .. } => {
-                    self.coverage.tree_diffs += 1
+                    self.coverage.tree_diffs += 1;
                 }
                 QuorumEvent::TombstonePurged(_) => self.coverage.tombstones_purged += 1,
                 QuorumEvent::QuorumFailed { .. } => self.coverage.quorum_failures += 1,

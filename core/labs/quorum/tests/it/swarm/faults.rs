@@ -67,7 +67,7 @@ impl SwarmRun {
             3 if self.may_lose_disk => {
                 self.may_lose_disk = false;
                 self.crash_and_restart(node, |run| {
-                    run.apply(|world, out| world.corrupt(node, out))
+                    run.apply(|world, out| world.corrupt(node, out));
                 });
             }
             3 | 4 => {
