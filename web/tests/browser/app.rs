@@ -1,7 +1,7 @@
 //! Behavior common to all labs: routing, seeds, focus and cleanup.
 
 use leptos::prelude::{document, window};
-use shardlab::session::link_of;
+use shardlab::session::encode_link;
 use wasm_bindgen_test::wasm_bindgen_test;
 
 use crate::page::{self, click, expect_clock, expect_count, expect_scenario, wait_until};
@@ -15,13 +15,13 @@ traffic  c: 10/s
 ";
 
 async fn open_paused(scenario: &str) {
-    page::open(&format!("#{}&at=1000000", link_of(scenario))).await;
+    page::open(&format!("#{}&at=1000000", encode_link(scenario))).await;
     expect_scenario(scenario).await;
     expect_clock(1_000_000).await;
 }
 
 async fn expect_url_of(scenario: &str) {
-    let link = link_of(scenario);
+    let link = encode_link(scenario);
     wait_until("the URL to update", || window().location().hash().unwrap().contains(&link)).await;
 }
 
@@ -77,7 +77,7 @@ async fn published_links_open() {
 
 #[wasm_bindgen_test]
 async fn link_restores_the_selection_and_view() {
-    page::open(&format!("#{}&at=1500000&sel=n2&view=messages", link_of(RING))).await;
+    page::open(&format!("#{}&at=1500000&sel=n2&view=messages", encode_link(RING))).await;
     page::find("[data-role=node-panel][data-node=n2]").await;
     page::find("[data-role=spacetime]").await;
     page::close().await;
@@ -115,7 +115,7 @@ async fn focus_survives_playback() {
         (SHARDS, "[data-shard=s0]"),
         (COMMIT, "[data-role=bank-node]"),
     ] {
-        page::open(&format!("#{}&at=1000000&sel=n1&view=nodes", link_of(scenario))).await;
+        page::open(&format!("#{}&at=1000000&sel=n1&view=nodes", encode_link(scenario))).await;
         expect_clock(1_000_000).await;
         let focused = page::focus(selector).await;
         // A synthetic click does not move the focus.
@@ -132,7 +132,7 @@ async fn unmounting_leaves_nothing_running() {
     const IDLE_MS: u32 = 1_000;
     page::unmount().await;
     let listeners = page::global_listeners();
-    for url in ["#".to_owned(), format!("#{}", link_of(RING))] {
+    for url in ["#".to_owned(), format!("#{}", encode_link(RING))] {
         page::open(&url).await;
         page::find("[data-role=storage]").await;
         let callbacks = page::timer_callbacks();

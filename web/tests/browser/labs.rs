@@ -93,7 +93,11 @@ fn every_registered_lab_has_a_case() {
     let sessions: Vec<_> =
         CASES.iter().map(|case| Session::open(LABS.engines, case.scenario())).collect();
     for view in LABS.views {
-        assert!(sessions.iter().any(|session| view.is_in(session)), "no case for `{}`", view.first);
+        assert!(
+            sessions.iter().any(|session| view.is_used_by(session)),
+            "no case for `{}`",
+            view.starter_line
+        );
     }
 }
 
