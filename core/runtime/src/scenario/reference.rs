@@ -212,7 +212,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     chapter("What `when` waits for", &Vec::from_iter(events(labs)), &|(keyword, _)| {
         format!("when {keyword}  say \"{keyword}\"")
     });
-    chapter("NoMonitor", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
+    chapter("Laws", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
         format!("expect   {keyword}")
     });
     let exact = |entry: KeywordDoc| -> KeywordDoc {
