@@ -135,16 +135,16 @@ async fn unmounting_leaves_nothing_running() {
     for url in ["#".to_owned(), format!("#{}", encode_link(RING))] {
         page::open(&url).await;
         page::find("[data-role=storage]").await;
-        let callbacks = page::timer_callbacks();
-        wait_until("animation frames", || page::timer_callbacks() > callbacks + 10).await;
+        let activity = page::timer_activity();
+        wait_until("animation frames", || page::timer_activity() > activity + 10).await;
         assert_ne!(page::global_listeners(), listeners);
         page::close().await;
 
-        // Pending timeouts may still fire once.
+        // A pending animation frame may still schedule one timeout.
         page::sleep(IDLE_MS).await;
-        let callbacks = page::timer_callbacks();
+        let activity = page::timer_activity();
         page::sleep(IDLE_MS).await;
-        assert_eq!(page::timer_callbacks(), callbacks, "a timer outlived {url}");
+        assert_eq!(page::timer_activity(), activity, "a timer outlived {url}");
         assert_eq!(page::global_listeners(), listeners);
         expect_count(".lab, .hero", 0).await;
     }

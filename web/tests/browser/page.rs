@@ -22,8 +22,8 @@ thread_local! {
 #[wasm_bindgen(module = "/tests/browser/probe.js")]
 extern "C" {
     pub(crate) async fn sleep(ms: u32);
-    /// The number of timeout, interval and animation frame callbacks that have run.
-    pub(crate) fn timer_callbacks() -> u32;
+    /// The number of timeouts and animation frames scheduled, plus interval ticks.
+    pub(crate) fn timer_activity() -> u32;
     /// The event types of all listeners on the window and the document.
     pub(crate) fn global_listeners() -> Vec<String>;
     fn take_errors() -> Vec<String>;

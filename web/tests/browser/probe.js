@@ -3,16 +3,23 @@
 const nativeSetTimeout = window.setTimeout.bind(window);
 export const sleep = (ms) => new Promise((resolve) => nativeSetTimeout(resolve, ms));
 
-let callbacks = 0;
-for (const name of ["setTimeout", "setInterval", "requestAnimationFrame"]) {
+// Counts recurring work. A one-shot timer counts when it is scheduled, not when it fires, because
+// a harmless one may fire seconds after its component has unmounted.
+let activity = 0;
+for (const name of ["setTimeout", "requestAnimationFrame"]) {
   const schedule = window[name].bind(window);
-  window[name] = (callback, ...options) =>
-    schedule((...args) => {
-      callbacks++;
-      callback(...args);
-    }, ...options);
+  window[name] = (...args) => {
+    activity++;
+    return schedule(...args);
+  };
 }
-export const timer_callbacks = () => callbacks;
+const nativeSetInterval = window.setInterval.bind(window);
+window.setInterval = (callback, delay) =>
+  nativeSetInterval(() => {
+    activity++;
+    callback();
+  }, delay);
+export const timer_activity = () => activity;
 
 const listeners = new Map();
 for (const target of [window, document]) {
